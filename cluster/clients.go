@@ -107,7 +107,7 @@ func (n *Node) serve() error {
 	if b := image.Broker(self); b != nil && control.Cordoned(image, b) {
 		n.log.Warn("this broker is cordoned, and is given no new replicas, until it is uncordoned ('kraftgo node uncordon')", "broker", self)
 	}
-	ready := readiness{self: self, metadata: n.metadata, quorum: n.quorum, cluster: n.clusterView(), agent: n.agent.Load(), partitions: &n.partitions, handlers: n.clients.handlers}
+	ready := readiness{self: self, metadata: n.metadata, quorum: n.quorum, cluster: n.clusterView(), calls: n.connections.client, agent: n.agent.Load(), partitions: &n.partitions, handlers: n.clients.handlers}
 	n.admin.SetReady(ready.checkRestart, ready.checkServing, ready.newSyncedCheck(), ready.checkAside)
 	return nil
 }

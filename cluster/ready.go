@@ -9,8 +9,10 @@ import (
 	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/plural"
@@ -25,6 +27,7 @@ type readiness struct {
 	metadata   *feed.LocalCopy
 	quorum     *quorum.Quorum
 	cluster    clusterView
+	calls      *calls.Client
 	agent      *lifecycle.Agent
 	partitions *partitions
 	handlers   *api.Broker
@@ -43,7 +46,8 @@ func (r *readiness) checkRestart() error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(checkReached(c.image, c.image.Live()...), checkNoneAside(c.image), checkReplicas(c.image)); err != nil {
+	slow := slowBrokersOf(c.image)
+	if err := cmp.Or(checkReached(c.image, c.image.Live()...), r.checkRecall(ctx, c.image, slow...), checkReplicas(c.image, slow...)); err != nil {
 		return err
 	}
 	return r.checkVoters(ctx, c)
@@ -107,21 +111,37 @@ func (r *readiness) checkSynced() error {
 	if err := checkReached(c.image, self); err != nil {
 		return err
 	}
+	conditions := control.ConditionsOf(c.image, self)
+	if conditions.For(condition.Readiness) == condition.No {
+		return fmt.Errorf("broker %d is %s", r.self, conditions.Against(condition.Readiness))
+	}
 	if why := control.PendingTakeover(c.image, r.self, c.voters); why != "" {
 		return errors.New(why)
 	}
-	// A full disk cannot catch up, and must not hold up a rollout that may bring a shorter retention.
-	if count := countBehind(c.image, r.self); count > 0 && r.partitions.rooms.Fullness() == control.Roomy {
+	if conditions.Has(condition.Slow) && countBehind(c.image, r.self, condition.Slow) > 0 {
+		if err := r.checkRecall(ctx, c.image, r.self); err != nil {
+			return err
+		}
+	}
+	isFullUnnoted := c.image.Level() < metadata.LevelOfVitals && r.partitions.rooms.Fullness() != control.Roomy
+	if count := countBehind(c.image, r.self, 0); count > 0 && !isFullUnnoted {
 		return fmt.Errorf("%s on broker %d %s not caught up since its start", plural.Count(count, "replica"), r.self, plural.Pick(count, "has", "have"))
 	}
 	return r.checkOwnVote(ctx, c, self)
 }
 
-// countBehind returns how many replicas of a broker could be in sync, and are not.
-func countBehind(m *metadata.Image, id wire.BrokerID) (count int) {
+// countBehind returns how many replicas of a broker could be in sync, and are not. It leaves out those
+// that a condition excuses, except for the ignored conditions. A full disk, for example, cannot catch
+// up, and must not hold up a rollout that may bring a shorter retention.
+func countBehind(m *metadata.Image, id wire.BrokerID, ignored condition.Set) (count int) {
 	m.Topics(func(t *metadata.Topic) bool {
 		for i := range t.Partitions {
-			if p := &t.Partitions[i]; p.Leader != wire.NoBroker && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) && !slices.Contains(p.Adding, id) {
+			p := &t.Partitions[i]
+			if p.Leader == wire.NoBroker || !slices.Contains(p.Replicas, id) || slices.Contains(p.ISR, id) || slices.Contains(p.Adding, id) {
+				continue
+			}
+			conditions := control.ReplicaConditions(m, t, wire.Partition(i), id) &^ ignored
+			if conditions.For(condition.Readiness) != condition.LastResort {
 				count++
 			}
 		}
@@ -142,10 +162,8 @@ func (p *partitions) storageFaults(b *api.Broker) (count int, first error) {
 // checkReplicas returns an error if, according to the metadata, partitions lack replicas in sync,
 // or brokers are fenced or shutting down. It checks the whole cluster, and not only the partitions
 // that this broker leads: a broker that has just started leads none yet.
-func checkReplicas(m *metadata.Image) error { return checkReplicasExcept(m, wire.NoBroker) }
-
-// checkReplicasExcept is checkReplicas if the replicas of one broker need not be in sync.
-func checkReplicasExcept(m *metadata.Image, excused wire.BrokerID) error {
+// The replicas of the excused brokers need not be in sync.
+func checkReplicas(m *metadata.Image, excused ...wire.BrokerID) error {
 	var away []wire.BrokerID
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		if !b.Live() {
@@ -161,7 +179,7 @@ func checkReplicasExcept(m *metadata.Image, excused wire.BrokerID) error {
 				leaderless++
 			case len(p.ISR) == len(p.Replicas), onlyWaitsForRoom(m, t, wire.Partition(i)):
 			case slices.ContainsFunc(p.Replicas, func(b wire.BrokerID) bool {
-				return b != excused && !slices.Contains(p.ISR, b) && !slices.Contains(p.Adding, b)
+				return !slices.Contains(excused, b) && !slices.Contains(p.ISR, b) && !slices.Contains(p.Adding, b)
 			}):
 				lacking++
 			}

@@ -36,8 +36,8 @@ func TestARollingRestartWaitsForAllPartitions(t *testing.T) {
 			m = m.With(&metadata.RegisterBroker{Broker: id + 1}, unfenced(id+1))
 		}
 		m = m.With(&metadata.TopicRecord{Name: "t", ID: wire.TopicID{1}}).With(tc.records...)
-		if isBehind := countBehind(m, 4) > 0; isBehind != (name == "a replica is behind") || countBehind(m, 1) > 0 {
-			t.Errorf("%s: %d replicas of broker 4 and %d of broker 1 are behind", name, countBehind(m, 4), countBehind(m, 1))
+		if isBehind := countBehind(m, 4, 0) > 0; isBehind != (name == "a replica is behind") || countBehind(m, 1, 0) > 0 {
+			t.Errorf("%s: %d replicas of broker 4 and %d of broker 1 are behind", name, countBehind(m, 4, 0), countBehind(m, 1, 0))
 		}
 		switch err := checkReplicas(m); {
 		case tc.refusal == "" && err != nil:

@@ -15,11 +15,14 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// checkNoneAside returns an error while a slow broker is set aside. It may be in all its ISRs, but the
-// cluster would go at its pace if a sound broker stopped.
-func checkNoneAside(m *metadata.Image) error {
-	if slow := slowBrokersOf(m); len(slow) > 0 {
-		return fmt.Errorf("brokers %v are set aside for being slow: see 'kraftgo cluster health'", slow)
+// checkRecall returns an error unless slow brokers could rejoin their ISRs in the shutdown of another
+// broker. Otherwise that shutdown would leave partitions below their minimum.
+func (r *readiness) checkRecall(ctx context.Context, m *metadata.Image, slow ...wire.BrokerID) error {
+	for _, id := range slow {
+		vitals, err := r.calls.Vitals(ctx, m.Broker(id), 0, false)
+		if err != nil || !vitals.CanBeRecalled() {
+			return fmt.Errorf("brokers %v are set aside for being slow: see 'kraftgo cluster health'", slow)
+		}
 	}
 	return nil
 }
@@ -39,7 +42,7 @@ func (r *readiness) checkAside() error {
 		return fmt.Errorf("broker %d is not the one broker that is set aside", r.self)
 	}
 	others := slices.DeleteFunc(c.image.Live(), func(b *metadata.BrokerInfo) bool { return b.Broker == r.self })
-	if err := cmp.Or(checkReached(c.image, others...), checkReplicasExcept(c.image, r.self)); err != nil {
+	if err := cmp.Or(checkReached(c.image, others...), checkReplicas(c.image, r.self)); err != nil {
 		return err
 	}
 	for _, b := range others {

@@ -69,6 +69,9 @@ func (n *Node) handOver(ctx context.Context, quorumFirst bool) {
 	if err := n.run.failure.Load(); err != nil && n.metadata.Image().Level() >= metadata.LevelOfVitals {
 		failure = (*err).Error()
 	}
+	if deadline, _ := bounded.Deadline(); failure == "" && n.metadata.Image().Level() >= metadata.LevelOfRecalls {
+		agent.AllowRecall(time.Until(deadline) / 5 * 2) // the rest is for the leaderships
+	}
 	if err := agent.Shutdown(bounded, failure); err != nil {
 		n.log.Info("the controller could not move all leaderships off this broker, which stops anyway", "error", err)
 	}

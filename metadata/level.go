@@ -214,6 +214,10 @@ const LevelOfStreamsGroups int16 = 4
 // full log directories, and at which every leader knows the notes about that.
 const LevelOfFullDirectories int16 = 6
 
+// LevelOfRecalls is the lowest level at which every leader takes slow replicas back into its ISRs before
+// another member shuts down.
+const LevelOfRecalls int16 = 6
+
 // LevelOfLineage is the lowest level at which the metadata has its lineage, and log directories
 // store a [Position] in it.
 const LevelOfLineage int16 = 6
@@ -285,6 +289,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Resource.Type == ResourceBrokerNotes && strings.HasPrefix(c.Name, "full.") {
 		return LevelOfFullDirectories
+	}
+	if c.Resource.Type == ResourceBrokerNotes && c.Name == "aside.recall" {
+		return LevelOfRecalls
 	}
 	if c.Name == "client.metrics.enable" {
 		return LevelOfClientMetrics

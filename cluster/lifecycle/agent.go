@@ -60,6 +60,7 @@ type Agent struct {
 
 	isReady        atomic.Bool  // the broker can serve once it is unfenced
 	lastResponseAt atomic.Int64 // when the last response to a heartbeat arrived, in nanoseconds since start
+	recallEndsAt   atomic.Int64 // as a duration since start: see AllowRecall
 	start          time.Time
 	lease          time.Duration // 0: the broker has none; only the goroutine of the method run uses it
 
@@ -235,6 +236,11 @@ func (a *Agent) Shutdown(ctx context.Context, failure string) error {
 	return a.wait(ctx, "for other brokers to take over leadership", func() bool { return a.mu.lastResponse.ShouldShutdown })
 }
 
+// AllowRecall lets the controller delay a shutdown for some time from now: see [control.BeginRecall].
+func (a *Agent) AllowRecall(most time.Duration) {
+	a.recallEndsAt.Store(int64(time.Since(a.start) + most))
+}
+
 // wait waits until the function done returns true. It calls done with a.mu locked. The parameter
 // what completes the error text, which begins with "wait".
 func (a *Agent) wait(ctx context.Context, what string, done func() bool) error {
@@ -374,7 +380,7 @@ func (a *Agent) step(ctx context.Context) (soon bool, err error) {
 	state := a.opts.State()
 	response, err := a.opts.Heartbeat(ctx, HeartbeatRequest{
 		Broker: broker, Epoch: epoch, Applied: a.opts.Applied(), State: state, LogEnd: a.opts.LogEnd(), WantUnfence: a.isReady.Load() && !shutdown, WantShutdown: shutdown,
-		LeaseMs: a.lease.Milliseconds(), Failure: failure,
+		LeaseMs: a.lease.Milliseconds(), Failure: failure, MayWait: sent < time.Duration(a.recallEndsAt.Load()),
 	})
 	switch {
 	case errors.As(err, &refusal) && refusal.Code == wire.ErrBrokerIDNotRegistered:

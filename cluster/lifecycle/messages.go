@@ -45,6 +45,9 @@ type HeartbeatRequest struct {
 	WantUnfence bool `json:"WantUnfence"`
 	// The broker shuts down as soon as its leaderships have moved to other brokers.
 	WantShutdown bool `json:"WantShutdown"`
+	// MayWait says that the shutdown still has time for [control.BeginRecall]. It is set from
+	// [metadata.LevelOfRecalls] on.
+	MayWait bool `json:"MayWait,omitempty"`
 	// LeaseMs is set if the broker counts itself as alive only for that long after each heartbeat.
 	LeaseMs int64 `json:"LeaseMs,omitempty"`
 	// Clock is set from [metadata.LevelOfAgreedTime] on.

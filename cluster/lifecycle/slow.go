@@ -97,3 +97,12 @@ func (l *Supervisor) SlowBrokers() []control.SlowBroker {
 	}
 	return nil
 }
+
+// awaitsRecall reports whether the shutdown of a broker is to wait for slow replicas to rejoin its ISRs.
+func (l *Supervisor) awaitsRecall(ctx context.Context, b *metadata.BrokerInfo) bool {
+	plan := func(m *metadata.Image) []metadata.Record { return control.BeginRecall(m, b) }
+	if len(plan(l.opts.Quorum.Image())) > 0 {
+		l.commit(ctx, plan)
+	}
+	return control.AwaitsRecall(l.opts.Quorum.Image(), b)
+}

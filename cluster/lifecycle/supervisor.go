@@ -488,6 +488,7 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 	}
 	switch {
 	case err != nil:
+	case r.WantShutdown && r.MayWait && b.Live() && l.awaitsRecall(ctx, b): // the broker asks again soon
 	case r.WantShutdown && !b.Fenced:
 		err = l.retireBroker(ctx, r.Broker, r.Epoch, r.Failure)
 	case r.WantUnfence && b.Fenced && !b.ShuttingDown && r.Applied >= wire.Index(b.Epoch):

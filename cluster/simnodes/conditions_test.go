@@ -5,6 +5,7 @@ package simnodes
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -170,4 +172,31 @@ func (p *prober) wantServed() {
 	if !p.d.wait(time.Minute, "the consumer gets each record", func() bool { return p.unread.Load() == 0 }) {
 		p.d.addFailure("it lacks %d records", p.unread.Load())
 	}
+}
+
+func TestARolloutPassesASlowNodeAndKeepsTheMinimum(t *testing.T) {
+	runWithWriter(t, func(d *dataSimulation) {
+		defer causes[condition.Slow](d, d.nodes[1])()
+		d.awaitISRs(1, 3)
+		ctx, cancel := context.WithCancel(context.Background())
+		var watching sync.WaitGroup
+		defer watching.Wait()
+		defer cancel()
+		watching.Go(func() {
+			isTooSmall := func(p metadata.PartitionInfo) bool { return len(p.ISR) < 2 }
+			for backoff.Sleep(ctx, 5*time.Millisecond) {
+				if all := d.newest().Topic(simTopicName).Partitions; slices.ContainsFunc(all, isTooSmall) {
+					d.addFailure("the partitions are %+v, want two replicas in each ISR", all)
+					return
+				}
+			}
+		})
+		for _, x := range slices.Backward(d.nodes) {
+			d.awaitNoProblem(time.Minute, "the next node may stop", func() string { return d.probe(x, "/readyz") })
+			x.stop()
+			x.start(asMember)
+			d.awaitNoProblem(time.Minute, "the node is ready", func() string { return d.probe(x, "/readyz?scope=synced") })
+			d.awaitISRs(1, 3)
+		}
+	})
 }

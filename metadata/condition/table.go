@@ -31,7 +31,7 @@ var Table = [...]Row{
 	{Slow, "slow", "It is far [slower](slow-nodes.md) than the other nodes.", verdicts{
 		Leader: LastResort, Controller: LastResort, Voter: Yes,
 		NewReplicas: Yes, InSync: LastResort, FollowerFetch: No,
-		Balancer: No, Readiness: No, Health: No,
+		Balancer: No, Readiness: LastResort, Health: No,
 	}},
 	// An election writes to the disks of all voters, so a controller without free space stays.
 	{DiskFull, "disk-full", "It has only its [reserve](full-disks.md) left, and takes no records of producers.", verdicts{

@@ -84,7 +84,10 @@ func SpareReplicas(m *metadata.Image, t *metadata.Topic, i wire.Partition) (spar
 	if len(full) > 0 {
 		return full // the others take records, so they are better
 	}
-	return spare
+	if len(spare) == 0 {
+		return nil
+	}
+	return union(spare, filter(p.ISR, func(id wire.BrokerID) bool { return isRecalling(m, m.Broker(id)) }))
 }
 
 // isAwaitedByMove reports whether a reassignment needs a replica in the ISR. Moves and rebuilds must

@@ -40,6 +40,10 @@ type Vitals struct {
 	WrittenBytes int64 `json:"WrittenBytes"` // to that log directory, in a second
 	CPUMs        int64 `json:"CPUMs"`        // in a second
 
+	// HasCaughtUp says that the broker is demoted as slow, and that each of its followers has the
+	// committed records. It is set from [metadata.LevelOfRecalls] on.
+	HasCaughtUp bool `json:"HasCaughtUp,omitempty"`
+
 	Fullness Fullness `json:"Fullness,omitempty"` // of the fullest log directory
 	// Directories refines Fullness from [metadata.LevelOfFullDirectories] on. It is nil if that is Roomy.
 	Directories *FullDirectories `json:"Directories,omitempty"`

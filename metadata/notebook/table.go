@@ -58,6 +58,8 @@ var (
 	FullReplicas = &Kind{Type: broker, Resource: "*", Key: "full.replicas"}
 	// AsideForSlowness is a control.SlowNote.
 	AsideForSlowness = &Kind{Type: broker, Resource: "*", Key: "aside.slow", Effect: "the broker stays set aside as a slow one"}
+	// Recall is the epoch in which the broker has asked that slow replicas rejoin before its shutdown.
+	Recall = &Kind{Type: broker, Resource: "*", Key: "aside.recall"}
 	// Returns counts how often in a row the broker has returned from that. Other text counts as 0.
 	Returns = &Kind{Type: broker, Resource: "*", Key: "slow.returns"}
 	// Failure is why the broker has stopped, as text.

@@ -267,6 +267,7 @@ func (p *Partition) appendFromLeader(records []byte, action replication.Action, 
 		}
 	}
 	if action.HighWatermark >= 0 {
+		p.isBehindLeader.Store(end < action.HighWatermark)
 		p.adoptWatermark(max(min(action.HighWatermark, end), p.log.LocalStart()))
 	}
 	p.traffic.ReplicationIn.Add(int64(len(records)))
@@ -363,4 +364,12 @@ func (p *Partition) Leader() (wire.BrokerID, wire.LeaderEpoch) {
 		return wire.NoBroker, wire.NoLeaderEpoch
 	}
 	return p.mu.leaderID, p.mu.follower.Epoch()
+}
+
+// IsCatchingUp reports whether the replica follows a leader, and lacked committed records at the last response.
+func (p *Partition) IsCatchingUp() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f := p.mu.follower
+	return f != nil && (!f.Validated() || p.isBehindLeader.Load())
 }

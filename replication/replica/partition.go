@@ -132,7 +132,10 @@ type Partition struct {
 	removalLimit atomic.Int64
 	tiering      Tiering
 	room         roomState
-	refusals     atomic.Int64 // appends that did not reach the log
+
+	isBehindLeader atomic.Bool // see IsCatchingUp
+
+	refusals atomic.Int64 // appends that did not reach the log
 
 	// roleLock is read-locked while the log is written as leader or follower, and write-locked
 	// while the role changes. So no goroutine writes in a role that has ended. Only Retire changes

@@ -3,10 +3,13 @@ package calls
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/replication/replica"
 )
 
 // Brokers know the calls for vitals and disks from [metadata.LevelOfVitals] on.
@@ -51,7 +54,18 @@ func (s *Server) serveVitals(_ context.Context, q vitalsRequest) (control.Vitals
 	if v.Fullness != control.Roomy && s.opts.Metadata.Image().Level() >= metadata.LevelOfFullDirectories {
 		v.Directories = s.opts.FullDirectories()
 	}
+	v.HasCaughtUp = s.hasCaughtUp()
 	return v, nil
+}
+
+// hasCaughtUp returns the value for [control.Vitals]. Only a slow broker goes through its replicas for it.
+func (s *Server) hasCaughtUp() bool {
+	m, partitions := s.opts.Metadata.Image(), s.opts.Partitions()
+	self := m.BrokerByDirectory(s.opts.Client.opts.Addresses.Self)
+	if partitions == nil || m.Level() < metadata.LevelOfRecalls || !control.ConditionsOf(m, self).Has(condition.Slow) {
+		return false
+	}
+	return !slices.ContainsFunc(partitions.All(), (*replica.Partition).IsCatchingUp)
 }
 
 // CheckDisks returns nil if a sync has just ended on each disk that a broker uses.
