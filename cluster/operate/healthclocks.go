@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
@@ -15,6 +16,7 @@ const (
 	TimeNotAgreed ProblemKind = "time-not-agreed" // deletion by age waits
 )
 
+// assessClocks must follow the assessments of disks, whose advice it corrects.
 func (h *Health) assessClocks(byBroker map[int32]measure.ClockStatus) {
 	var waiting []int32
 	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
@@ -36,9 +38,21 @@ func (h *Health) assessClocks(byBroker map[int32]measure.ClockStatus) {
 			Next: "have the machine set its clock: 'timedatectl set-ntp true', or chrony. The node needs no restart"})
 	}
 	if len(waiting) > 0 {
+		h.adviseDeletionBySize(waiting)
 		h.add(Problem{Kind: TimeNotAgreed, Severity: Warning, Broker: NoBroker,
 			Text: "there is no time that most nodes agree on, so deletion by age waits on these brokers: " + FormatIDs(waiting),
 			Why:  "clocks differ by more than a minute, or too many brokers are down. Disks may fill up, and the timestamps of producers are not checked",
 			Next: "'kraftgo cluster check' shows each clock. Set the wrong ones, and start or remove the brokers that are down"})
+	}
+}
+
+// adviseDeletionBySize corrects the advice for the disks of brokers that delete nothing by age.
+func (h *Health) adviseDeletionBySize(brokers []int32) {
+	for _, list := range [][]Problem{h.Problems, h.Notes} {
+		for i, p := range list {
+			if slices.Contains(brokers, p.Broker) {
+				list[i].Next = strings.Replace(p.Next, waysToMakeRoom, waysToMakeRoomWithoutTime, 1)
+			}
+		}
 	}
 }

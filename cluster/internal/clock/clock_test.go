@@ -64,7 +64,7 @@ func withCluster(t *testing.T, errors []time.Duration, f func(*testCluster)) {
 
 func (c *testCluster) elect() {
 	c.tally, c.begun = NewTally(session), time.Now()
-	c.tally.SetBrokers([]wire.BrokerID{0, 1, 2}[:len(c.clocks)])
+	c.tally.SetBrokers([]wire.BrokerID{0, 1, 2, 3, 4, 5}[:len(c.clocks)])
 }
 
 func (c *testCluster) deliver(id wire.BrokerID, r Reading) (hasTime bool) {
@@ -140,6 +140,38 @@ func TestOnlyAClusterOfOneGoesByOneClock(t *testing.T) {
 		c.want(0, 0, false)
 		if offset, isWaiting := c.clocks[0].Status(); offset != month || !isWaiting {
 			c.t.Errorf("the status is %s, waiting: %t; want a month, and true", offset, isWaiting)
+		}
+	})
+}
+
+func TestBrokersThatAreGoneDoNotPreventAnAgreement(t *testing.T) {
+	for name, s := range map[string]struct {
+		up         []wire.BrokerID
+		wantAgreed bool
+	}{
+		"three of six":     {[]wire.BrokerID{0, 1, 2}, true},
+		"two of six":       {[]wire.BrokerID{0, 1}, true},
+		"a lone survivor":  {[]wire.BrokerID{0}, false},
+		"one that differs": {[]wire.BrokerID{0, 4, 5}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, []time.Duration{0, 0, 0, 0, -month, -month}, func(c *testCluster) {
+				c.run(12, s.up...)
+				c.want(0, 0, s.wantAgreed)
+			})
+		})
+	}
+}
+
+func TestWrongClocksThatReportFirstAreNoAgreement(t *testing.T) {
+	withCluster(t, []time.Duration{0, 0, 0, month, month}, func(c *testCluster) {
+		for _, after := range []string{"an election", "a stall"} {
+			c.run(5, 3, 4)
+			if _, isAgreed := c.clocks[3].Now(); isAgreed {
+				c.t.Errorf("after %s, two of five brokers have an agreed time; want them to wait for the others", after)
+			}
+			c.run(12, 0, 1, 2, 3, 4)
+			<-time.After(time.Minute)
 		}
 	})
 }

@@ -13,7 +13,9 @@
 //   - the cluster has one broker, or a level below 5: each node goes by its own clock;
 //   - brokers are down: their last readings count until the controller changes, unless they were far
 //     off. So the survivor of two nodes goes on deleting, and waits if it starts alone;
-//   - no majority of the registered brokers agrees, or there is no controller: deletion by age waits.
+//   - half of the brokers or more are gone: the others have an agreement once all of them, and at
+//     least two, have agreed for a session;
+//   - there is no agreement of either kind, or there is no controller: deletion by age waits.
 //     A node that had an agreed time stamps with that. Another one uses the controller's guess;
 //   - most clocks are set: the agreed time follows them, also backwards;
 //   - a machine is suspended: its monotonic clock stands still, so its time is too early until its
@@ -45,7 +47,7 @@ type Basis string
 // These are the values of [Basis].
 const (
 	Alone    Basis = "alone"    // the cluster has one broker, which goes by its own clock
-	Majority Basis = "majority" // most brokers agree
+	Majority Basis = "majority" // most brokers agree, or all that are up
 	Earlier  Basis = "earlier"  // no majority agrees, but a clock still matches an earlier agreement
 	// Latest is the latest of clocks that disagree. A stamp that is too late keeps a record longer, and
 	// one that is too early would delete it.

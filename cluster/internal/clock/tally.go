@@ -32,6 +32,7 @@ type Tally struct {
 	originMs  int64
 	basis     Basis
 	recountAt time.Duration
+	unanimity streak // of the brokers that are up
 }
 
 // vote is what is known of one broker's clock.
@@ -62,7 +63,7 @@ func NewTally(silence time.Duration) *Tally {
 	return &Tally{silence: silence, votes: map[wire.BrokerID]*vote{}}
 }
 
-// SetBrokers sets the registered brokers, of which a majority must agree.
+// SetBrokers sets the registered brokers.
 func (t *Tally) SetBrokers(brokers []wire.BrokerID) {
 	if slices.Equal(brokers, t.brokers) {
 		return
@@ -155,6 +156,14 @@ func (t *Tally) count(now time.Duration) {
 		}
 	}
 	t.originMs, t.basis = decide(ballots, len(t.brokers))
+
+	// Brokers that are gone for good must not stop retention. But the first readings after an election
+	// or a stall may be the wrong ones, so the other brokers get a session to contradict them.
+	up := onlyUp(ballots) // decide has sorted them
+	t.unanimity.note(now, len(up) >= 2 && len(largestGroup(up)) == len(up))
+	if t.unanimity.holds && now-t.unanimity.since >= t.silence {
+		t.originMs, t.basis = decide(up, len(up))
+	}
 }
 
 // decide returns the time of a cluster with a number of brokers. The basis is "" if none is up.

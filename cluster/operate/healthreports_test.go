@@ -1,0 +1,23 @@
+package operate
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/measure"
+)
+
+func TestTheAdviceForAFullDiskWorksWithoutAnAgreedTime(t *testing.T) {
+	for _, isWaiting := range []bool{false, true} {
+		var h Health
+		h.assessReports(brokerReports{1: {
+			measure.RoomSetting:        `[{"full":true}]`,
+			measure.ClockStatusSetting: fmt.Sprintf(`{"waiting":%t}`, isWaiting),
+		}}, newGaps())
+		next := h.Problems[0].Next
+		if strings.Contains(next, "retention.ms") == isWaiting || strings.Contains(next, "retention.bytes") != isWaiting {
+			t.Errorf("deletion by age waits: %t, and the advice is %q; want retention.bytes only then, and retention.ms only otherwise", isWaiting, next)
+		}
+	}
+}
