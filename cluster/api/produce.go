@@ -1,7 +1,6 @@
 package api
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -214,13 +213,10 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 func validationOptions(p *replica.Partition, s *replica.Settings, version int16, now stamp, errorsLeft *int) batch.Options {
 	o := batch.Options{
 		TopicPartition: p.Name, ProduceVersion: version, Now: now.at,
-		TimestampBeforeMax: s.TimestampBeforeMs, TimestampAfterMax: s.TimestampAfterMs,
 		Compacted: s.Compact, MaxMessageBytes: s.MaxMessageBytes, MaxPlainBytes: maxPlainBytes(s.MaxMessageBytes),
 		ErrorsLeft: errorsLeft,
 	}
-	if !now.isAgreed { // the producer's clock may be the right one
-		o.TimestampBeforeMax, o.TimestampAfterMax = math.MaxInt64, math.MaxInt64
-	}
+	o.TimestampBeforeMax, o.TimestampAfterMax = now.widenLimits(s.TimestampBeforeMs, s.TimestampAfterMs)
 	if s.LogAppendTime {
 		o.TimestampType = batch.LogAppendTime
 	}

@@ -22,6 +22,9 @@ type Clock struct {
 	wallError func() time.Duration
 	start     time.Time // only its monotonic reading is used
 	state     atomic.Pointer[state]
+	// behindAll measures how long the carried time has been too early by the guesses of the controller.
+	// Only Adopt uses it.
+	behindAll streak
 }
 
 // state never changes, so that the time is read without a lock.
@@ -94,11 +97,18 @@ func (c *Clock) Read() Reading {
 func (c *Clock) Adopt(v Verdict, roundTrip, session time.Duration) {
 	last := c.state.Load()
 	isGuess := v.Basis != Majority && v.Basis != Alone
-	if roundTrip > maxRoundTrip || isGuess && last.basis == Majority {
+	if roundTrip > maxRoundTrip {
 		return
 	}
 	now := time.Now()
 	elapsed := now.Sub(c.start)
+	// An agreed time is better than a guess, unless it has expired, no running clock matches it, and it is
+	// earlier. That is the state after a suspension, and stamps that are too early would delete records.
+	c.behindAll.note(elapsed, v.Basis == Latest && v.NowMs > last.origin.Add(elapsed+Tolerance).UnixMilli())
+	isOutdated := c.behindAll.hasSettled(elapsed) && elapsed >= last.agreedUntil
+	if isGuess && last.basis == Majority && !isOutdated {
+		return
+	}
 	own := c.ownAt(now)
 	next := &state{basis: v.Basis, agreedUntil: last.agreedUntil}
 	matches := func(t time.Time) bool { return isWithin(t.UnixMilli(), v.NowMs, precision+roundTrip) }

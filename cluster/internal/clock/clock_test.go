@@ -135,11 +135,11 @@ func TestOnlyAClusterOfOneGoesByOneClock(t *testing.T) {
 		c.run(100, 0)
 		c.want(0, 0, true) // the last reading of the other one still counts
 		c.elect()
-		c.errors[0] = month
+		c.errors[0] = -month
 		c.run(30, 0)
 		c.want(0, 0, false)
-		if offset, isWaiting := c.clocks[0].Status(); offset != month || !isWaiting {
-			c.t.Errorf("the status is %s, waiting: %t; want a month, and true", offset, isWaiting)
+		if offset, isWaiting := c.clocks[0].Status(); offset != -month || !isWaiting {
+			c.t.Errorf("the status is %s, waiting: %t; want a month behind, and true", offset, isWaiting)
 		}
 	})
 }
@@ -173,6 +173,25 @@ func TestWrongClocksThatReportFirstAreNoAgreement(t *testing.T) {
 			c.run(12, 0, 1, 2, 3, 4)
 			<-time.After(time.Minute)
 		}
+	})
+}
+
+func TestStampsCatchUpAfterASuspension(t *testing.T) {
+	const night = 8 * time.Hour
+	withCluster(t, []time.Duration{-night, -night, -night}, func(c *testCluster) {
+		c.run(2, 0, 1, 2)
+		clear(c.errors)
+		c.run(2, 0, 1, 2)
+		c.want(0, 0, true)
+	})
+	withCluster(t, []time.Duration{-night, -night}, func(c *testCluster) {
+		c.run(2, 0, 1)
+		c.run(20, 0)
+		clear(c.errors)
+		c.run(10, 0)
+		c.want(0, -night, true) // nothing is deleted by the step of one clock
+		c.run(10, 0)
+		c.want(0, 0, false)
 	})
 }
 

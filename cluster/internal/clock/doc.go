@@ -19,7 +19,8 @@
 //     A node that had an agreed time stamps with that. Another one uses the controller's guess;
 //   - most clocks are set: the agreed time follows them, also backwards;
 //   - a machine is suspended: its monotonic clock stands still, so its time is too early until its
-//     next heartbeat. It is not unfenced before that.
+//     next heartbeat. It is not unfenced before that. If no agreement follows, it takes the controller's
+//     guess when the old agreement expires.
 package clock
 
 import "time"
