@@ -140,7 +140,7 @@ func (s *Listener) addArrival(a *arrival) (victim *entry, reason string) {
 func (s *Listener) setArrivalIP(a *arrival, ip string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if reason := s.opts.Limiter.reasonToRefuse(ip, 0, s.mu.byIP[ip]); reason != "" {
+	if reason := s.opts.Limiter.refuseAddress(ip, s.mu.byIP[ip]); reason != "" {
 		return errors.New(reason)
 	}
 	a.ip = ip

@@ -71,6 +71,14 @@ func (r *Limiter) LimitAddresses(admit func(now time.Time, ip string) (wait time
 	r.admitIP = admit
 }
 
+// ofAddress returns how many connections an address may have on a listener.
+func (l *Limits) ofAddress(ip string) int {
+	if limit, ok := l.PerIPOverrides[ip]; ok {
+		return limit
+	}
+	return l.PerIP
+}
+
 // reasonToRefuse returns why a further connection is refused, or "" if it is admitted. The
 // parameters open and openOfIP are the numbers of open connections, in all and from the address ip.
 // If ip is "", the address is not known yet.

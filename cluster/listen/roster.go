@@ -161,12 +161,28 @@ func (s *Listener) enrollLocked(e *entry, ip string) (victim *entry, reason stri
 		return nil, "the node is stopping"
 	}
 	limiter := s.opts.Limiter
-	if reason := limiter.reasonToRefuse(ip, 0, s.mu.byIP[ip]); reason != "" {
-		limiter.roster.refused.Add(1)
+	if reason := limiter.refuseAddress(ip, s.mu.byIP[ip]); reason != "" {
 		return nil, reason
 	}
 	e.source = source{listener: s.opts.Name, ip: ip}
 	return limiter.roster.add(e, limiter.reasonToRefuse("", limiter.roster.countOf(s.opts.Name), 0))
+}
+
+// refuseAddress returns why an address with open connections gets no further one, and records that
+// refusal. It returns "" if the address is below its limit.
+func (r *Limiter) refuseAddress(ip string, open int) (reason string) {
+	reason = r.reasonToRefuse(ip, 0, open)
+	if reason == "" {
+		return ""
+	}
+	r.roster.refused.Add(1)
+	// A limit of 0 bans an address on purpose, which is no problem for the health.
+	if r.limits.Load().ofAddress(ip) > 0 {
+		r.roster.mu.Lock()
+		defer r.roster.mu.Unlock()
+		r.roster.reachedAt[measure.LimitOfAddress] = time.Now()
+	}
+	return reason
 }
 
 // closeVictim closes a connection that was evicted, unless it is nil.

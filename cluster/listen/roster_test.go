@@ -75,6 +75,21 @@ func TestAtALimitTheLargestAddressIsRefused(t *testing.T) {
 	}
 }
 
+func TestTheRefusalOfAnAddressIsReportedUnlessItIsBanned(t *testing.T) {
+	for ip, limit := range map[string]int{"127.0.0.2": 2, "127.0.0.3": 3, "127.0.0.4": 0} {
+		limiter := NewLimiter(Limits{PerIP: 2, PerIPOverrides: map[string]int{"127.0.0.3": 3, "127.0.0.4": 0}})
+		l := startListener(t, Options{Limiter: limiter}, replyToShop)
+		for range limit {
+			wantServed(t, dialFrom(t, ip, l.Addr()))
+		}
+		wantClosed(t, "a connection above the limit", dialFrom(t, ip, l.Addr()))
+		use := limiter.Status().Uses[2]
+		if want := limit > 0; use.IsRefusing != want || want && (use.Address != ip || use.Ratio() != 1) {
+			t.Errorf("%s with the limit %d: got %+v, want it reported: %t", ip, limit, use, want)
+		}
+	}
+}
+
 func TestClientsGiveWayToTheFilesOfTheNode(t *testing.T) {
 	var own atomic.Int64
 	l := startListener(t, Options{Limiter: limiterWithFiles(&own)}, replyToShop)

@@ -21,15 +21,29 @@ func (r *roster) uses(l *Limits) []measure.ConnectionUse {
 	if l.InMemory > 0 {
 		ofListener.Limit, ofListener.Max = measure.LimitOfMemory, l.InMemory
 	}
-	ofAddress := r.useLocked(measure.LimitOfAddress, l.PerIP, func(s source) bool {
-		_, hasOverride := l.PerIPOverrides[s.ip]
-		return !s.isHTTP && s.ip != "" && !hasOverride
-	})
-	ofAddress.Open = ofAddress.OpenOfAddress
+	ofAddress := r.useOfAddressLocked(l)
 	ofFiles := r.useLocked(measure.LimitOfFiles, r.files.forClients(), anySource)
 	ofFiles.Open = r.total
 	ofHTTP := r.useOfFullestLocked(measure.LimitOfHTTP, cmp.Or(l.HTTPInMemory, l.HTTP), true)
 	return []measure.ConnectionUse{ofFiles, ofListener, ofAddress, ofHTTP}
+}
+
+// useOfAddressLocked describes the address that is nearest to its limit, which may be an override.
+func (r *roster) useOfAddressLocked(l *Limits) measure.ConnectionUse {
+	var nearest source
+	highest := 0.0
+	for s, entries := range r.bySource {
+		limit := l.ofAddress(s.ip)
+		if s.isHTTP || s.ip == "" || limit == 0 {
+			continue
+		}
+		if ratio := float64(len(entries)) / float64(limit); ratio > highest || ratio == highest && s.ip < nearest.ip {
+			nearest, highest = s, ratio
+		}
+	}
+	use := r.useLocked(measure.LimitOfAddress, l.ofAddress(nearest.ip), func(s source) bool { return s == nearest })
+	use.Open = use.OpenOfAddress
+	return use
 }
 
 // useOfFullestLocked describes the fullest of the listeners for HTTP, or of the others.

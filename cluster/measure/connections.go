@@ -43,7 +43,6 @@ type ConnectionUse struct {
 	User          string `json:"user"`    // of most of its connections; "": none has logged in
 	OpenOfAddress int    `json:"openOfAddress"`
 	// IsRefusing says that a connection was refused or closed at this limit within the last minute.
-	// It is false for LimitOfAddress, which affects no other address.
 	IsRefusing bool `json:"refusing"`
 }
 

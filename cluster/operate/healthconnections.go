@@ -49,6 +49,8 @@ func connectionProblem(id int32, use measure.ConnectionUse) Problem {
 	case measure.LimitOfMemory:
 		limit = "its memory"
 		remedy = "give the node more memory, or set max.connections"
+	case measure.LimitOfAddress:
+		remedy += ". If many clients share that address, as behind NAT, give it a higher limit in max.connections.per.ip.overrides"
 	case measure.LimitOfHTTP:
 		limit = "its limit for HTTP"
 		remedy = "see 'kraftgo manual limits'"
