@@ -17,7 +17,7 @@ const (
 )
 
 var findCoordinatorHandler = handle(message.KeyFindCoordinator, func(b *Broker, r *listen.Request, m *message.FindCoordinatorRequest) message.Response {
-	b.Failovers.Await(r.PauseUntil)
+	b.Failovers.Await(requestedCoordinators(b.Controller.Image(), m, r.Header.Version), r.PauseUntil)
 	// The coordinators' topic is created at most once for all keys of the request. Without a
 	// controller, each attempt waits until its timeout.
 	mayCreate := true

@@ -28,7 +28,7 @@ var metadataHandler = handle(message.KeyMetadata, func(b *Broker, r *listen.Requ
 		deniedCreation = b.autoCreate(r, m)
 	}
 	if all || len(m.Topics) > 0 {
-		b.Failovers.Await(r.PauseUntil)
+		b.Failovers.Await(requestedLeaders(b.Controller.Image(), m.Topics, all), r.PauseUntil)
 		r.AwaitMemory() // other responses of the client may have been made meanwhile
 	}
 	if !isExpensiveMetadata(b.Controller.Image(), m.Topics, all) {

@@ -12,6 +12,12 @@ import (
 const (
 	// answerPatience is how long clients wait for a broker that neither answers nor closes its connection.
 	answerPatience = 60 * time.Millisecond
+	// distantPatience replaces it for a distant broker. The end of its connections travels to this broker and
+	// to the client at the same time, so the wait need not cover a round trip.
+	distantPatience = 2 * time.Millisecond
+	// A broker is distant after this many answers in a row that took longer than distantPatience. A busy
+	// one nearby also has a few.
+	lateAnswersOfDistant = 5
 	// failoverPatience bounds the wait for a fencing. Without a quorum, none comes.
 	failoverPatience = time.Second
 	// An answer counts for this time for each broker of the cluster. So a broker begins at most 500 checks a
@@ -24,7 +30,7 @@ const (
 // seconds, although the failover takes milliseconds.
 //
 // It is not enough to watch this broker's own connections: the kernel often closes those of clients first.
-// So the other brokers are called when a client asks. Any goroutine may use Failovers.
+// So the leaders that a client asks for are called. Any goroutine may use Failovers.
 type Failovers struct {
 	Self    wire.UUID       // this node's directory
 	Running context.Context // ends when the node begins to stop
@@ -45,19 +51,34 @@ type lifeCheck struct {
 	release func()          // ends waiting
 
 	// Failovers.mu guards these, which are set at the end.
-	isOver     bool
-	freshUntil time.Time
-	wasSlow    bool
-	wasInVain  bool // the broker has neither answered nor been fenced
+	isOver      bool
+	freshUntil  time.Time
+	wasSlow     bool
+	wasInVain   bool // the broker has neither answered nor been fenced
+	lateAnswers int  // in a row
+	isDoubted   bool
 }
 
-// Await returns when each other broker has answered or is fenced, or is not worth waiting for. That
+// nextPatience returns how long clients wait for an answer in the check that follows c.
+func (c *lifeCheck) nextPatience() time.Duration {
+	switch {
+	case c.isDoubted: // the refusal of a new connection takes a round trip
+		return answerPatience
+	case c.lateAnswers >= lateAnswersOfDistant:
+		return distantPatience
+	case c.wasSlow:
+		return answerPatience / 10 // enough to see a connection that is closed already
+	}
+	return answerPatience
+}
+
+// Await returns when each of the leaders has answered or is fenced, or is not worth waiting for. That
 // takes at most failoverPatience. waitFor returns when a channel is closed. f may be nil.
-func (f *Failovers) Await(waitFor func(<-chan struct{})) {
-	if f == nil {
+func (f *Failovers) Await(leaders []wire.BrokerID, waitFor func(<-chan struct{})) {
+	if f == nil || len(leaders) == 0 {
 		return
 	}
-	for _, c := range f.beginChecks() {
+	for _, c := range f.beginChecks(leaders) {
 		waitFor(c.waiting.Done())
 	}
 }
@@ -68,20 +89,25 @@ func (f *Failovers) Doubt(directory wire.UUID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if b != nil && f.checks[b.Broker] != nil {
-		f.checks[b.Broker].freshUntil = time.Time{}
+		// A check that is under way is replaced too, since clients may have ceased to wait for it.
+		last := f.checks[b.Broker]
+		f.checks[b.Broker] = &lifeCheck{epoch: last.epoch, isOver: true, isDoubted: true, wasInVain: last.wasInVain, lateAnswers: last.lateAnswers}
 	}
 }
 
 // beginChecks begins the checks that are due, and returns all for which clients have to wait.
-func (f *Failovers) beginChecks() (pending []*lifeCheck) {
-	brokers, now := f.Image().Unfenced(), time.Now()
+func (f *Failovers) beginChecks(leaders []wire.BrokerID) (pending []*lifeCheck) {
+	image := f.Image()
+	freshness := time.Duration(len(image.Unfenced())) * freshnessPerBroker
+	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.checks == nil {
 		f.checks = map[wire.BrokerID]*lifeCheck{}
 	}
-	for _, b := range brokers {
-		if b.Directory == f.Self {
+	for _, id := range leaders {
+		b := image.Broker(id)
+		if b == nil || b.Fenced || b.Directory == f.Self {
 			continue
 		}
 		c := f.checks[b.Broker]
@@ -89,7 +115,7 @@ func (f *Failovers) beginChecks() (pending []*lifeCheck) {
 			c = &lifeCheck{isOver: true}
 		}
 		if c.isOver && !now.Before(c.freshUntil) {
-			c = f.begin(b, c, time.Duration(len(brokers))*freshnessPerBroker)
+			c = f.begin(b, c, freshness)
 			f.checks[b.Broker] = c
 		}
 		if c.waiting.Err() == nil {
@@ -102,16 +128,12 @@ func (f *Failovers) beginChecks() (pending []*lifeCheck) {
 // begin starts the check that follows the last one. Clients do not wait for a broker that was slow or
 // unreachable then, so that a distant or sick one does not delay all their requests.
 func (f *Failovers) begin(b *metadata.BrokerInfo, last *lifeCheck, freshness time.Duration) *lifeCheck {
-	c, began := &lifeCheck{epoch: b.Epoch}, time.Now()
+	c, began := &lifeCheck{epoch: b.Epoch, wasInVain: last.wasInVain, lateAnswers: last.lateAnswers}, time.Now()
 	c.waiting, c.release = context.WithTimeout(f.Running, failoverPatience)
-	patience := answerPatience
-	if last.wasSlow {
-		patience /= 10 // enough to see a connection that is closed already
-	}
 	if last.wasInVain {
 		c.release()
 	}
-	silence := time.AfterFunc(patience, c.release)
+	silence := time.AfterFunc(last.nextPatience(), c.release)
 	go func() {
 		defer c.release()
 		err := f.awaitAnswerOrFencing(b, silence)
@@ -119,6 +141,10 @@ func (f *Failovers) begin(b *metadata.BrokerInfo, last *lifeCheck, freshness tim
 		defer f.mu.Unlock()
 		c.isOver, c.freshUntil = true, time.Now().Add(freshness)
 		c.wasSlow, c.wasInVain = time.Since(began) > answerPatience, err != nil
+		c.lateAnswers++
+		if time.Since(began) <= distantPatience {
+			c.lateAnswers = 0
+		}
 	}()
 	return c
 }

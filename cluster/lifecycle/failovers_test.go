@@ -69,7 +69,7 @@ func TestClientsWaitOnlyForAFailoverThatMayCome(t *testing.T) {
 			}
 			for i, want := range c.waits {
 				began := time.Now()
-				if f.Await(func(c <-chan struct{}) { <-c }); time.Since(began) != want {
+				if f.Await([]wire.BrokerID{1, 2}, func(c <-chan struct{}) { <-c }); time.Since(began) != want {
 					t.Errorf("%s: client %d has waited for %s, want %s", name, i+1, time.Since(began), want)
 				}
 				time.Sleep(time.Minute)
@@ -85,12 +85,50 @@ func TestClientsShareAnAnswerUntilItIsDoubted(t *testing.T) {
 		f.Call = func(context.Context, *metadata.BrokerInfo) (wire.Index, error) { return wire.Index(calls.Add(1)), nil }
 		for want := int32(1); want <= 2; want++ {
 			for range 100 {
-				f.Await(func(c <-chan struct{}) { <-c })
+				f.Await([]wire.BrokerID{1, 2}, func(c <-chan struct{}) { <-c })
 			}
 			if got := calls.Load(); got != want {
 				t.Errorf("the other broker has had %d calls, want %d", got, want)
 			}
 			f.Doubt(f.Image().Broker(2).Directory)
 		}
+	})
+}
+
+// The times are simulated.
+func TestClientsWaitForADistantBrokerOnlyWhenItDies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip, failover = 40 * time.Millisecond, 200 * time.Millisecond
+		f, fence := newFailovers(t)
+		var isDead atomic.Bool
+		f.Call = func(context.Context, *metadata.BrokerInfo) (wire.Index, error) {
+			<-time.After(roundTrip)
+			if isDead.Load() {
+				return 0, syscall.ECONNREFUSED
+			}
+			return 0, nil
+		}
+		waitFor := func(leader wire.BrokerID) time.Duration {
+			began := time.Now()
+			f.Await([]wire.BrokerID{leader}, func(c <-chan struct{}) { <-c })
+			return time.Since(began)
+		}
+		if got := waitFor(1); got != 0 {
+			t.Errorf("a client of another leader has waited for %s, want no wait", got)
+		}
+		for range lateAnswersOfDistant {
+			waitFor(2)
+			<-time.After(time.Second)
+		}
+		if got := waitFor(2); got != distantPatience {
+			t.Errorf("a client of the distant leader has waited for %s, want %s", got, distantPatience)
+		}
+		isDead.Store(true) // the last call is still under way
+		f.Doubt(f.Image().Broker(2).Directory)
+		time.AfterFunc(failover, fence)
+		if got := waitFor(2); got < failover {
+			t.Errorf("a client of the dead leader has waited for %s, want the %s until its fencing", got, failover)
+		}
+		<-time.After(time.Minute)
 	})
 }
