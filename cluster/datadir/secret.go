@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -42,12 +42,12 @@ func ReadSecret(name string) ([]byte, error) {
 // needsChmod reports whether a file with a secret is refused for its mode. On a read-only mount, others may
 // read it: that is how Kubernetes and Docker give a secret to a container, and its mode cannot be changed there.
 func needsChmod(name string, info os.FileInfo) bool {
-	const othersMayWrite, readOnlyMount = 0o002, 1 // the latter is ST_RDONLY
+	const othersMayWrite = 0o002
 	if info.Mode().Perm()&0o007 == 0 {
 		return false
 	}
-	var mount syscall.Statfs_t
-	return !info.Mode().IsRegular() || info.Mode().Perm()&othersMayWrite != 0 || syscall.Statfs(name, &mount) != nil || mount.Flags&readOnlyMount == 0
+	mount, err := room.Stat(name)
+	return !info.Mode().IsRegular() || info.Mode().Perm()&othersMayWrite != 0 || err != nil || !mount.IsReadOnly
 }
 
 // KeptSecret returns the secret that [Dir.KeepSecrets] has written into the directory, and nil if

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kraftgo/kraftgo/storage/room"
 )
 
 const (
@@ -58,12 +60,12 @@ func Disk(ctx context.Context, path string) Directory {
 }
 
 func (d *Directory) measure(ctx context.Context) (err error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(d.Path, &s); err != nil {
-		return &fs.PathError{Op: "statfs", Path: d.Path, Err: err}
+	s, err := room.Stat(d.Path)
+	if err != nil {
+		return err
 	}
-	d.UnsuitableFileSystem = unsuitableFileSystems[int64(s.Type)&0xffffffff]
-	d.TotalBytes, d.FreeBytes = int64(s.Blocks)*s.Bsize, int64(s.Bavail)*s.Bsize
+	d.UnsuitableFileSystem = unsuitableFileSystems[s.Type]
+	d.TotalBytes, d.FreeBytes = s.Size, s.Free
 	if d.FreeBytes < minFreeBytes {
 		return nil
 	}

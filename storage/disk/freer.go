@@ -7,8 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -71,8 +70,8 @@ const minFreeShare = 0.1
 // newFreer returns a spaceFreer for the files of a log directory.
 func newFreer(dir string) *spaceFreer {
 	return &spaceFreer{stopped: make(chan struct{}), hasRoom: func() bool {
-		var s unix.Statfs_t
-		return unix.Statfs(dir, &s) == nil && float64(s.Bavail) >= minFreeShare*float64(s.Blocks)
+		s, err := room.Stat(dir)
+		return err == nil && float64(s.Free) >= minFreeShare*float64(s.Size)
 	}}
 }
 

@@ -3,10 +3,7 @@ package logdirs
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/room"
@@ -233,17 +230,14 @@ func (s *Set) MarkMissing(keys []wire.TopicIDPartition) (areOffline bool, err er
 // space, the disk could be full again at once. A node whose main log directory was full waits for
 // as much.
 func hasRoom(path string) bool {
-	var s unix.Statfs_t
-	return unix.Statfs(path, &s) == nil && s.Bavail*uint64(s.Bsize) >= min(s.Blocks*uint64(s.Bsize)/20, 1<<30)
+	s, err := room.Stat(path)
+	return err == nil && s.Free >= min(s.Size/20, 1<<30)
 }
 
 // freeBytes returns how many bytes a process may still write to the disk of a directory.
 func freeBytes(dir string) int64 {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return 0
-	}
-	return int64(min(uint64(s.Bavail)*uint64(s.Bsize), math.MaxInt64))
+	s, _ := room.Stat(dir) // 0 after an error
+	return s.Free
 }
 
 // checkMove returns why a replica cannot be moved to a directory; nil: it can.

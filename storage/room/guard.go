@@ -41,6 +41,8 @@ type Guard struct {
 		reserve    reserve
 		holdsFiles bool
 		failedAt   time.Time
+		// createsWithoutInodes says that a file was created although no free inode was reported.
+		createsWithoutInodes bool
 	}
 }
 
@@ -142,6 +144,7 @@ func (g *Guard) release(bytes int64, err error) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.mu.failedAt = time.Now()
+	g.mu.createsWithoutInodes = false
 	b := g.measureLocked()
 	// The error does not say whether blocks or inodes are lacking.
 	step := bytes + releaseBytes
@@ -177,7 +180,7 @@ func (g *Guard) measureLocked() balance {
 	b := *g.last.Load()
 	g.written.Store(0)
 	if space, err := g.measure(g.dir); err == nil { // a disk that fails is reported by its logs
-		b.Space, b.held = space, g.mu.reserve.size()
+		b.Space, b.held = g.verifyInodesLocked(space), g.mu.reserve.size()
 	}
 	if b.FreeFiles < min(b.fileReserve(), lastFiles) { // otherwise they do not matter
 		b.heldFiles = g.mu.reserve.countFiles()
@@ -190,6 +193,24 @@ func (g *Guard) measureLocked() balance {
 	}
 	g.state.Store(int32(now))
 	return b
+}
+
+// verifyInodesLocked believes that no inode is free only if creating a file fails. Some file systems do
+// not count their inodes, and always report 0.
+func (g *Guard) verifyInodesLocked(s Space) Space {
+	if s.Files == 0 || s.FreeFiles > 0 {
+		g.mu.createsWithoutInodes = false
+		return s
+	}
+	if !g.mu.createsWithoutInodes {
+		err := g.mu.reserve.probeCreate()
+		if lacksRoom(err) {
+			return s
+		}
+		g.mu.createsWithoutInodes = err == nil
+	}
+	s.Files = 0
+	return s
 }
 
 func (g *Guard) hasFailedLocked() bool { return time.Since(g.mu.failedAt) < failureLasts }

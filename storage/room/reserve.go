@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -78,15 +76,13 @@ func (r reserve) releaseFile() bool {
 	return false
 }
 
-// Measure measures the real file system of a directory. Like df, it leaves out the blocks for root.
-func Measure(dir string) (Space, error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return Space{}, err
+// probeCreate returns the error of creating a file.
+func (r reserve) probeCreate() error {
+	name := r.name + "-probe"
+	f, err := r.fsys.Create(name)
+	if err != nil {
+		return err
 	}
-	return Space{
-		Capacity: int64(s.Blocks-s.Bfree+s.Bavail) * s.Bsize, Free: int64(s.Bavail) * s.Bsize,
-		// Some network file systems report the largest number.
-		Files: int64(min(s.Files, 1<<62)), FreeFiles: int64(min(s.Ffree, 1<<62)),
-	}, nil
+	f.Close()
+	return r.fsys.Remove(name)
 }

@@ -12,16 +12,15 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kraftgo/kraftgo/storage/room"
 )
 
 // Of returns the size of the file system on which a directory is, and how many bytes this process
 // can still write to that file system.
 func Of(dir string) (total, usable int64, err error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return 0, 0, err
-	}
-	return int64(s.Blocks) * s.Bsize, int64(s.Bavail) * s.Bsize, nil
+	s, err := room.Stat(dir)
+	return s.Size, s.Free, err
 }
 
 // FileSystem is the room on a file system.
@@ -41,11 +40,11 @@ var bootID = sync.OnceValue(func() string {
 
 // Describe returns the file system on which a directory is.
 func Describe(dir string) (FileSystem, error) {
-	var s unix.Statfs_t
+	s, err := room.Stat(dir)
 	var file unix.Stat_t
-	if err := errors.Join(unix.Statfs(dir, &s), unix.Stat(dir, &file)); err != nil {
+	if err := errors.Join(err, unix.Stat(dir, &file)); err != nil {
 		return FileSystem{}, err
 	}
 	id := sha256.Sum256(fmt.Append(nil, bootID(), file.Dev))
-	return FileSystem{ID: hex.EncodeToString(id[:8]), Capacity: int64(s.Blocks-s.Bfree+s.Bavail) * s.Bsize, Free: int64(s.Bavail) * s.Bsize}, nil
+	return FileSystem{ID: hex.EncodeToString(id[:8]), Capacity: s.Capacity, Free: s.Free}, nil
 }

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
-	"golang.org/x/sys/unix"
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
+	"github.com/kraftgo/kraftgo/storage/room"
 )
 
 // waitToRestart reports whether a node that has ended with an error is to start again. If its disk
@@ -108,11 +108,11 @@ type diskSpace struct{ free, size uint64 }
 func (r diskSpace) isEnough() bool { return r.free >= min(r.size/20, 1<<30) }
 
 func readDiskSpace(dir string) (diskSpace, error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return diskSpace{}, fmt.Errorf("read the free space of %s: %w", dir, err)
+	s, err := room.Stat(dir)
+	if err != nil {
+		return diskSpace{}, fmt.Errorf("read the free space: %w", err)
 	}
-	return diskSpace{s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize)}, nil
+	return diskSpace{uint64(s.Free), uint64(s.Size)}, nil
 }
 
 // waitForSpace calls readSpace at each tick. It returns when there is enough space, when ctx ends,
