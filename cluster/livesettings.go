@@ -34,6 +34,7 @@ func (n *Node) applySettings(s *settings.Broker) {
 	n.clients.requests.Set(s.Clients.RequestMaxBytes, idleTimeout(s.Clients.MaxIdle))
 	n.clients.sessions.SetMaxSessions(s.Clients.FetchSessions)
 	n.partitions.manager.SetTimings(s.Replication.LagMax, fetchOptions(&s.Replication))
+	n.partitions.rooms.SetReserve(s.Storage.ReserveBytes)
 	if s.Storage != last.Storage {
 		n.partitions.storage.SetIntervals(disk.Intervals{Checkpoint: s.Storage.CheckpointInterval, Retention: s.Storage.RetentionCheckInterval, Producers: s.Storage.ProducerCheckInterval})
 	}

@@ -26,15 +26,22 @@ func (b *backups) newTierReader(n *Node) *tier.Reader {
 func (b *backups) openTiering(n *Node, s *backup.Service) {
 	describe := func(dir string) (space.FileSystem, error) {
 		fs, err := space.Describe(dir)
-		fs.Free += n.partitions.rooms.Guard(dir).Status().Held // it counts towards the reserve of tiering
+		fs.Free += n.partitions.rooms.Guard(dir).Status().Held // it counts towards the headroom of tiering
 		return fs, err
 	}
 	if n.testHooks.DescribeDisk != nil {
 		describe = n.testHooks.DescribeDisk
 	}
+	headroom := func(dir string, capacity int64) int64 {
+		guard := n.partitions.rooms.Guard(dir)
+		if dir == n.config.Data { // the cache shares the disk of the first log directory
+			guard = n.partitions.firstRoom
+		}
+		return guard.Thresholds(capacity).TierHeadroom
+	}
 	t := tiering.New(tiering.Options{
 		Log: n.log, Settings: n.settings.Settings, Image: n.metadata.Image, Partitions: n.partitions.manager, Backup: s, Reader: b.reader, CacheDir: n.config.Data,
-		Room: describe, Freeing: n.partitions.storage.FreeingBytes, Relieve: n.partitions.storage.Relieve, Duties: n.duties,
+		Room: describe, Headroom: headroom, Freeing: n.partitions.storage.FreeingBytes, Relieve: n.partitions.storage.Relieve, Duties: n.duties,
 	})
 	s.TieringProblem = t.Problem
 	n.metrics.AddTieringMetrics(t.Stats)

@@ -127,6 +127,9 @@ const LevelOfAgreedTime int16 = 5
 // node with a full disk goes on.
 const LevelOfReserves int16 = 5
 
+// LevelOfReserveSetting is the lowest level at which every broker knows the setting cluster.disk.reserve.bytes.
+const LevelOfReserveSetting int16 = 6
+
 // LevelOfVitals is the lowest level at which every broker reports how fast it is and why it stops, and
 // leaves slow brokers out of ISRs.
 const LevelOfVitals int16 = 5
@@ -262,6 +265,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Name == "cluster.slow.aside.enable" {
 		return LevelOfVitals
+	}
+	if c.Name == "cluster.disk.reserve.bytes" {
+		return LevelOfReserveSetting
 	}
 	if strings.HasPrefix(c.Name, "cluster.memory.") {
 		return LevelOfMemoryBounds

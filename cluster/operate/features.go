@@ -179,6 +179,7 @@ var beginsAtLevel = map[int16][]string{
 		"only if you set them yourself: min.insync.replicas=2, cluster.slow.aside.enable and cluster.memory.percent, which a new cluster has by default; see 'kraftgo manual upgrading'",
 	},
 	6: {
+		"changes of cluster.disk.reserve.bytes while the brokers run",
 		"a stored proof by which a node that was away for long frees the space of deleted topics, instead of setting their files aside",
 		"full disks that do not affect the replicas on the other disks of their node",
 		"rolling restarts that go on beside a slow broker",

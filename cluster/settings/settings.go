@@ -63,7 +63,7 @@ type Replication struct {
 type Storage struct {
 	CheckpointInterval, RetentionCheckInterval, HangTimeout time.Duration
 	ProducerCheckInterval                                   time.Duration
-	WALBytes                                                int64
+	WALBytes, ReserveBytes                                  int64
 }
 
 // Clients has the settings of the connections and requests of clients.
@@ -216,7 +216,7 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 		Storage: Storage{
 			ProducerCheckInterval: duration("producer.id.expiration.check.interval.ms"),
 			CheckpointInterval:    duration("log.flush.offset.checkpoint.interval.ms"), RetentionCheckInterval: duration("log.retention.check.interval.ms"),
-			HangTimeout: duration("cluster.disk.hang.ms"), WALBytes: s.Int(m, "log.wal.bytes"),
+			HangTimeout: duration("cluster.disk.hang.ms"), WALBytes: s.Int(m, "log.wal.bytes"), ReserveBytes: s.Int(m, "cluster.disk.reserve.bytes"),
 		},
 		Clients: Clients{
 			MaxConnections: number("max.connections"), MaxConnectionsPerIP: number("max.connections.per.ip"), MaxConnectionRate: number("max.connection.creation.rate"),

@@ -314,6 +314,6 @@ func (x *simNode) ready() bool {
 
 // describeDisk returns the room that the tiering of a node finds.
 func (x *simNode) describeDisk(string) (space.FileSystem, error) {
-	const capacity = 100 << 30
+	const capacity = 5 << 30 // the tier headroom of a node with few records is 1/20 of it
 	return space.FileSystem{Capacity: capacity, Free: capacity / 100 * (100 - x.usedPercent.Load())}, nil
 }

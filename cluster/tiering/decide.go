@@ -118,7 +118,7 @@ func judgeActive(r replicaState) activeStep {
 
 // mustCopyToMakeRoom reports whether a follower on a short disk goes on copying. Its oldest file
 // waits for a marker or for the high watermark, and neither comes to a follower that lags. While the
-// bucket is away, no file could go afterwards either, so the reserve stays for other topics.
+// bucket is away, no file could go afterwards either, so the headroom stays for other topics.
 func mustCopyToMakeRoom(due []wire.Offset, r replicaState, hasBucket bool) bool {
 	return hasBucket && r.pressure == short && len(due) > 0 && due[0] > r.stable
 }

@@ -19,7 +19,7 @@
 //
 //   - the bucket is away: no file goes. When a disk is nearly full, its tiered partitions take no records;
 //   - a disk is full of active segments: these go too;
-//   - an open transaction has filled a follower's disk: it copies into the reserve, to reach the marker;
+//   - an open transaction has filled a follower's disk: it copies into the headroom, to reach the marker;
 //   - a piece is lost before its files go: they stay, and the leader uploads them again;
 //   - the log no longer continues its chain, as after an unclean election: the leader begins a new chain with the
 //     pieces of its own tier. The other replicas then take their places from that one;

@@ -11,7 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
-// A disk is measured every roomInterval, or every shortInterval if less than four reserves are free.
+// A disk is measured every roomInterval, or every shortInterval if less than four times its headroom is free.
 const (
 	roomInterval  = 500 * time.Millisecond
 	shortInterval = 50 * time.Millisecond
@@ -20,7 +20,7 @@ const (
 // diskRoom is the state of the disk of a log directory.
 type diskRoom struct {
 	wantedBytes atomic.Int64 // how much should be given up early
-	isShort     atomic.Bool  // less than the reserve is free
+	isShort     atomic.Bool  // less than the headroom is free
 }
 
 func (d *diskRoom) pressure() pressure {
@@ -42,12 +42,9 @@ func (s *Service) diskOf(t *tiered) *diskRoom {
 	return d.(*diskRoom)
 }
 
-// reserve returns how much of a disk tiered topics leave to the others, and to the metadata.
-func reserve(capacity int64) int64 { return min(max(capacity/20, min(capacity/8, 256<<20)), 8<<30) }
-
 // wantedFree returns how much of a disk is kept free by giving up files early. The balancer moves replicas above a percentage.
-func wantedFree(capacity, percent int64) int64 {
-	return max(capacity/100*(103-percent), 2*reserve(capacity))
+func wantedFree(capacity, percent, headroom int64) int64 {
+	return max(capacity/100*(103-percent), 2*headroom)
 }
 
 // watchRoom measures the disks until ctx ends.
@@ -66,24 +63,25 @@ func (s *Service) measureRoom() time.Duration {
 		if dir := filepath.Dir(t.Log().Dir()); !measured[disk] {
 			measured[disk] = true
 			if fs, err := s.opts.Room(dir); err == nil { // a disk that fails is reported by its logs
-				if s.noteRoom(dir, disk, fs, percent); fs.Free < 4*reserve(fs.Capacity) {
+				if s.noteRoom(dir, disk, fs, percent); fs.Free < 4*s.opts.Headroom(dir, fs.Capacity) {
 					wait = shortInterval
 				}
 			}
 		}
 		t.Tiering().IsShortOfRoom.Store(disk.isShort.Load() && t.Settings().IsTiered)
 	}
-	// The cache takes at most a quarter of what is free above the reserve, so it yields before writes are refused.
+	// The cache takes at most a quarter of what is free above the headroom, so it yields before writes are refused.
 	if fs, err := s.opts.Room(s.opts.CacheDir); err == nil {
-		spare := fs.Free + s.opts.Reader.Stats().CachedBytes - reserve(fs.Capacity)
+		spare := fs.Free + s.opts.Reader.Stats().CachedBytes - s.opts.Headroom(s.opts.CacheDir, fs.Capacity)
 		s.opts.Reader.SetLimits(min(s.opts.Settings.Int(m, config.TierCacheBytes), spare/4))
 	}
 	return wait
 }
 
 func (s *Service) noteRoom(dir string, d *diskRoom, fs space.FileSystem, percent int64) {
-	d.wantedBytes.Store(wantedFree(fs.Capacity, percent) - fs.Free - s.opts.Freeing(dir))
-	switch least := reserve(fs.Capacity); {
+	least := s.opts.Headroom(dir, fs.Capacity)
+	d.wantedBytes.Store(wantedFree(fs.Capacity, percent, least) - fs.Free - s.opts.Freeing(dir))
+	switch {
 	case fs.Free < least && !d.isShort.Swap(true):
 		s.opts.Log.Warn("the disk is nearly full, so its tiered partitions take no records until the bucket has more of them", "directory", dir, "free", fs.Free)
 	case fs.Free > least+least/4 && d.isShort.Swap(false):

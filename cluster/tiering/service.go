@@ -58,6 +58,8 @@ type Options struct {
 	// Room describes the disk of a directory, and Freeing returns how much of a log directory's is about to be free.
 	Room    func(dir string) (space.FileSystem, error)
 	Freeing func(dir string) int64
+	// Headroom returns how much of the disk of a directory tiered topics leave to the others.
+	Headroom func(dir string, capacity int64) int64
 	// Relieve frees the deleted records of a log directory without the usual delays.
 	Relieve func(dir string)
 

@@ -12,6 +12,16 @@ import (
 // Room returns the guard of the directory's disk, or nil.
 func (d *Disk) Room() *room.Guard { return d.options.Room }
 
+// RecordBytes returns the size of all logs in the directory.
+func (d *Disk) RecordBytes() (sum int64) {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	for _, r := range d.mu.replicas {
+		sum += r.log.Size()
+	}
+	return sum
+}
+
 // Relieve makes the next maintenance free all that it may, without the usual delays: the files of
 // deleted replicas and segments, and the segments that retention does not keep. It is for a full disk.
 func (d *Disk) Relieve() {

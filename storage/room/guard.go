@@ -49,7 +49,7 @@ type Guard struct {
 // NewGuard returns the guard of a directory on the real file system. It does not touch the disk.
 func NewGuard(dir string, maxReserve int64, measure func(dir string) (Space, error)) *Guard {
 	g := &Guard{dir: dir, measure: measure}
-	g.last.Store(&balance{maxReserve: maxReserve})
+	g.last.Store(&balance{sizing: sizing{maxReserve: maxReserve}})
 	g.UseFS(vfs.OS)
 	return g
 }
@@ -60,6 +60,20 @@ func (g *Guard) UseFS(fsys vfs.FS) {
 	defer g.mu.Unlock()
 	g.mu.reserve = reserve{fsys, g.dir + "/" + ReserveFile}
 }
+
+// Resize sets the bytes of the directory's records, from which the thresholds follow. A positive
+// setReserve overrides the reserve. The next [Guard.Tend] acts on them.
+func (g *Guard) Resize(recordBytes, setReserve int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	b := *g.last.Load()
+	b.recordBytes = recordBytes
+	b.setReserve = setReserve
+	g.last.Store(&b)
+}
+
+// Thresholds returns those of the directory on a disk of a capacity. It does not touch the disk.
+func (g *Guard) Thresholds(capacity int64) Thresholds { return g.last.Load().thresholds(capacity) }
 
 // IsFull reports whether only the reserve is left.
 func (g *Guard) IsFull() bool { return g != nil && state(g.state.Load()) >= full }

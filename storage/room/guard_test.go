@@ -19,9 +19,29 @@ func TestTheSizeOfTheReserve(t *testing.T) {
 	for capacity, want := range map[int64][2]int64{
 		0: {0, 0}, 64 * mib: {4 * mib, 3 * mib}, 10 * gib: {128 * mib, 64 * mib}, 50 * gib: {512 * mib, 64 * mib}, 1 << 50: {gib, 64 * mib},
 	} {
-		b := balance{Space: Space{Capacity: capacity}, maxReserve: MaxReserve}
+		b := balance{Space: Space{Capacity: capacity}, sizing: sizing{maxReserve: MaxReserve, recordBytes: capacity}}
 		if got := [2]int64{b.reserve(), b.toHold()}; got != want {
 			t.Errorf("a disk of %d bytes reserves and holds %v, want %v", capacity, got, want)
+		}
+	}
+}
+
+func TestThresholdsFollowTheRecordsOrTheSetting(t *testing.T) {
+	for name, c := range map[string]struct {
+		capacity, records, setting int64
+		want                       Thresholds
+	}{
+		"no records":       {100 * gib, 0, 0, Thresholds{128 * mib, 256 * mib}},
+		"many records":     {100 * gib, 50 * gib, 0, Thresholds{512 * mib, 2560 * mib}},
+		"a small setting":  {100 * gib, 0, 1, Thresholds{mib, 256 * mib}},
+		"a large setting":  {100 * gib, 0, 10 * gib, Thresholds{10 * gib, 10*gib + 128*mib}},
+		"above the disk":   {64 * mib, 0, gib, Thresholds{16 * mib, 20 * mib}},
+		"no size is known": {0, gib, gib, Thresholds{}},
+	} {
+		g := NewGuard("", MaxReserve, nil)
+		g.Resize(c.records, c.setting)
+		if got := g.Thresholds(c.capacity); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 	}
 }
@@ -33,6 +53,7 @@ func TestWhenADiskIsFull(t *testing.T) {
 		was, want state
 	}{
 		"a laptop at 98 %":         {Space{Capacity: 250 * gib, Free: 5 * gib}, 0, roomy, roomy},
+		"900 MB and no records":    {Space{Capacity: 100 * gib, Free: 900e6}, 0, roomy, roomy},
 		"no size":                  {Space{}, 0, full, roomy},
 		"the held bytes count":     {Space{Capacity: 64 * mib, Free: mib}, 3 * mib, roomy, roomy},
 		"a byte less":              {Space{Capacity: 64 * mib, Free: mib - 1}, 3 * mib, roomy, full},
@@ -42,7 +63,7 @@ func TestWhenADiskIsFull(t *testing.T) {
 		"the last inodes":          {Space{64 * mib, 60 * mib, 1600, 21}, 3 * mib, full, exhausted},
 		"the rest is for deleting": {Space{Capacity: 64 * mib}, mib / 4, full, exhausted},
 	} {
-		if got := (balance{c.Space, c.held, 10, MaxReserve}).next(c.was); got != c.want {
+		if got := (balance{c.Space, c.held, 10, sizing{maxReserve: MaxReserve}}).next(c.was); got != c.want {
 			t.Errorf("%s: state %d, want %d", name, got, c.want)
 		}
 	}

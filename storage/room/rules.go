@@ -4,9 +4,6 @@ package room
 // one without a limit of inodes has the Files 0.
 type Space struct{ Capacity, Free, Files, FreeFiles int64 }
 
-// MaxReserve is the reserve on the largest disks.
-const MaxReserve = 1 << 30
-
 const (
 	maxHeldBytes = 64 << 20
 	maxFreeFiles = 512
@@ -26,14 +23,11 @@ const (
 // balance is a disk with the bytes and the inodes that its reserve holds.
 type balance struct {
 	Space
-	held, heldFiles, maxReserve int64
+	held, heldFiles int64
+	sizing
 }
 
-// reserve is a hundredth of the disk, and up to a sixteenth of a small one. Tiered topics leave at
-// least twice as much, so they stop before the others.
-func (b balance) reserve() int64 {
-	return min(max(b.Capacity/100, min(b.Capacity/16, 128<<20)), b.maxReserve)
-}
+func (b balance) reserve() int64 { return b.thresholds(b.Capacity).Reserve }
 
 // toHold is the part of the reserve that is allocated.
 func (b balance) toHold() int64 { return min(b.reserve()/4*3, maxHeldBytes) }

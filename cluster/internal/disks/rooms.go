@@ -24,6 +24,7 @@ const temporaryReserve = 4 << 20
 // metadata needs the reserve of the first one.
 type Rooms struct {
 	maxReserve int64
+	setReserve atomic.Int64
 	measure    func(dir string) (room.Space, error)
 	byDir      sync.Map // of *watchedRoom
 	set        atomic.Pointer[logdirs.Set]
@@ -45,6 +46,9 @@ func NewRooms(isTemporary bool, measure func(dir string) (room.Space, error)) *R
 	}
 	return r
 }
+
+// SetReserve overrides the reserve of each disk. With 0, it follows from the records again.
+func (r *Rooms) SetReserve(bytes int64) { r.setReserve.Store(bytes) }
 
 // Guard returns the guard of a log directory.
 func (r *Rooms) Guard(dir string) *room.Guard { return r.at(dir).Guard }
@@ -88,6 +92,7 @@ func (r *Rooms) Tend(ctx context.Context, dir string, mayHold func() bool, log *
 	for {
 		all := r.working()
 		if i := slices.IndexFunc(all, func(d *disk.Disk) bool { return d.Dir() == dir }); i >= 0 {
+			w.Resize(all[i].RecordBytes(), r.setReserve.Load())
 			work.Report("", w.Tend(mayHold()))
 			w.keepSamples(all[i])
 			if w.IsFull() {
