@@ -67,11 +67,11 @@ const maxWaitingFiles = 256
 // If less than this part of the disk is free, files are closed at once, to make room.
 const minFreeShare = 0.1
 
-// newFreer returns a spaceFreer for the files of a log directory.
-func newFreer(dir string) *spaceFreer {
+// newFreer returns a spaceFreer for the files of a log directory. guard may be nil.
+func newFreer(dir string, guard *room.Guard) *spaceFreer {
 	return &spaceFreer{stopped: make(chan struct{}), hasRoom: func() bool {
 		s, err := room.Stat(dir)
-		return err == nil && float64(s.Free) >= minFreeShare*float64(s.Size)
+		return err == nil && !guard.IsLow() && float64(s.Free) >= minFreeShare*float64(s.Size)
 	}}
 }
 

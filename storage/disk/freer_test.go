@@ -56,7 +56,7 @@ func TestARemovedFileIsFreedInPortions(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			name, toClose, watched := createFile(t, portions*freedPortionBytes)
-			r := newFreer("")
+			r := newFreer("", nil)
 			r.hasRoom = func() bool { return true }
 			if err := remove(r, name, toClose); err != nil {
 				t.Fatal(err)
@@ -104,7 +104,7 @@ func TestARemovedFileIsFreedAtItsLastRelease(t *testing.T) {
 		},
 	} {
 		name, unused, watched := createFile(t, int(size))
-		r := newFreer("")
+		r := newFreer("", nil)
 		r.hasRoom = func() bool { return true }
 		dir := &segment.Dir{Path: filepath.Dir(name), FS: vfs.OS, Files: cacheWith(r)}
 		s := segment.New(dir, 0)
@@ -137,7 +137,7 @@ func TestAFileWithANameIsNotCut(t *testing.T) {
 	if err := os.Remove(name); err != nil {
 		t.Fatal(err)
 	}
-	r := newFreer("")
+	r := newFreer("", nil)
 	r.hasRoom = func() bool { return true }
 	r.close(toClose)
 	r.stop()
@@ -155,7 +155,7 @@ func TestAFullDiskGetsItsSpaceAtOnce(t *testing.T) {
 	if err := os.Remove(name); err != nil {
 		t.Fatal(err)
 	}
-	r := newFreer("")
+	r := newFreer("", nil)
 	r.hasRoom = func() bool { return false }
 	r.close(toClose)
 	r.ended.Wait()
@@ -198,7 +198,7 @@ func TestFreeingKeepsTheBytesThatWaitInASocket(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r := newFreer("")
+	r := newFreer("", nil)
 	r.hasRoom = func() bool { return true }
 	r.close(toClose)
 	r.ended.Wait()

@@ -24,6 +24,7 @@ type maintainer struct {
 	appendedBytes atomic.Int64 // to all logs, since the last checkpoint began
 	hastened      atomic.Bool  // the next checkpoint begins early, because of appendedBytes
 	mustRelieve   atomic.Bool  // see [Disk.Relieve]
+	mustSeal      atomic.Bool  // the relief also seals segments for compaction
 
 	// noting is held while the results of checkpoints are written. The cleaner makes checkpoints too.
 	noting sync.Mutex

@@ -32,7 +32,7 @@ func Open(o Options) (*Disk, Report, error) {
 	d := &Disk{options: o, logFS: logs, files: storage.NewFileCache(logs, o.OpenFiles), allSyncer: vfs.NewAllSyncer(o.FS, o.Dir)}
 	d.files.CloseIdleOnShortage()
 	d.syncers.limit, d.maintainer.d, d.cleaner = o.Syncers, d, newCleaner(d)
-	d.scrubber, d.mender, d.freer = newScrubber(d), newMender(d), newFreer(o.Dir)
+	d.scrubber, d.mender, d.freer = newScrubber(d), newMender(d), newFreer(o.Dir, o.Room)
 	if o.Schedule == nil {
 		d.files.CloseRemoved = d.freer.close
 	}
@@ -50,6 +50,9 @@ func Open(o Options) (*Disk, Report, error) {
 		}
 		d.closeAfterFailedOpen()
 		return nil, report, fmt.Errorf("log directory %s: %w", o.Dir, err)
+	}
+	if o.Room != nil {
+		o.Room.OnLow(d.freeDeleted)
 	}
 	if o.Schedule == nil {
 		d.maintainer.start()

@@ -25,6 +25,13 @@ func (d *Disk) RecordBytes() (sum int64) {
 // Relieve makes the next maintenance free all that it may, without the usual delays: the files of
 // deleted replicas and segments, and the segments that retention does not keep. It is for a full disk.
 func (d *Disk) Relieve() {
+	d.maintainer.mustSeal.Store(true)
+	d.freeDeleted()
+}
+
+// freeDeleted is Relieve for a disk that still takes records. It seals no segment for compaction, which
+// would make many small ones.
+func (d *Disk) freeDeleted() {
 	m := &d.maintainer
 	m.mu.Lock()
 	for i := range m.mu.removals {
@@ -40,13 +47,17 @@ func (m *maintainer) relieveLogs() {
 	if !m.mustRelieve.Swap(false) {
 		return
 	}
+	free := storage.Deleter.FreeDeleted
+	if m.mustSeal.Swap(false) {
+		free = storage.Deleter.FreeSpace
+	}
 	d := m.d
 	d.mu.RLock()
 	all := slices.Collect(maps.Values(d.mu.replicas))
 	d.mu.RUnlock()
 	for _, r := range all {
 		d.duties.retention.Progress()
-		err := storage.Deleter{Log: r.log}.FreeSpace(m.retentionLimit(r))
+		err := free(storage.Deleter{Log: r.log}, m.retentionLimit(r))
 		if err != nil && !errors.Is(err, storage.ErrClosed) {
 			d.markFailed(err)
 		}

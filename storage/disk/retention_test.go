@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -161,5 +162,24 @@ func TestRetentionLeavesACopyAlone(t *testing.T) {
 	appendKeyed(t, other, map[string]string{}, 3)
 	if err := d.CheckpointNow(); err != nil || copied.Start() != 0 || other.Start() != 3 {
 		t.Errorf("the copy starts at %d, and the other log at %d (%v); want 0 and 3", copied.Start(), other.Start(), err)
+	}
+}
+
+func TestDeletedSegmentsAreFreedBeforeTheDiskIsFull(t *testing.T) {
+	for free, wantFreed := range map[int64]bool{900 << 20: false, 150 << 20: true} {
+		guard := room.NewGuard(t.TempDir(), room.MaxReserve, func(string) (room.Space, error) { return room.Space{Capacity: 1 << 30, Free: free}, nil })
+		k := newClockDisk(t, storage.Options{SegmentBytes: 1024, RetentionBytes: 2048, FileDeleteDelay: time.Hour}, func(o *Options) {
+			o.Room = guard
+			o.RetentionInterval = time.Hour
+		})
+		l := appendTo(t, k.Disk, firstReplica, 200)
+		before := k.fs.UsedBytes(l.Dir())
+		if err := guard.Tend(false); err != nil || guard.IsFull() {
+			t.Fatalf("error %v, or the disk is full", err)
+		}
+		k.advance(time.Second)
+		if after := k.fs.UsedBytes(l.Dir()); (after < before/2) != wantFreed || l.Size() < 2048 {
+			t.Errorf("with %d bytes free, the files go from %d to %d bytes, and the log has %d; want them freed: %t", free, before, after, l.Size(), wantFreed)
+		}
 	}
 }

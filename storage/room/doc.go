@@ -12,6 +12,8 @@
 //   - Coordinators and markers stop only at [Guard.IsExhausted].
 //   - All other writes get what they need: deletions, the metadata, a restart.
 //
+// Before a disk is full, it is low on space ([Guard.IsLow]): deleted records are then freed at once.
+//
 // A write costs one atomic addition. The disk is measured when a share of its room has been written,
 // and by [Guard.Tend]. A nil Guard stands for a disk that always has room.
 package room

@@ -43,6 +43,8 @@ type Guard struct {
 		failedAt   time.Time
 		// createsWithoutInodes says that a file was created although no free inode was reported.
 		createsWithoutInodes bool
+		onLow                func()
+		filled               int64 // bytes that the disk has lost since the last Tend
 	}
 }
 
@@ -74,6 +76,17 @@ func (g *Guard) Resize(recordBytes, setReserve int64) {
 
 // Thresholds returns those of the directory on a disk of a capacity. It does not touch the disk.
 func (g *Guard) Thresholds(capacity int64) Thresholds { return g.last.Load().thresholds(capacity) }
+
+// OnLow sets a callback for each measurement after which [Guard.IsLow] is true. It must neither block
+// nor write to the disk.
+func (g *Guard) OnLow(f func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.mu.onLow = f
+}
+
+// IsLow reports whether the disk is so near to full that deleted records must be freed without delay.
+func (g *Guard) IsLow() bool { return g != nil && g.last.Load().isLow() }
 
 // IsFull reports whether only the reserve is left.
 func (g *Guard) IsFull() bool { return g != nil && state(g.state.Load()) >= full }
@@ -192,14 +205,21 @@ func (g *Guard) PrepareStart() {
 // measureLocked measures the disk. It never ends the state full: that needs a whole reserve.
 func (g *Guard) measureLocked() balance {
 	b := *g.last.Load()
-	g.written.Store(0)
+	written := g.written.Swap(0)
+	leftBefore := b.left()
 	if space, err := g.measure(g.dir); err == nil { // a disk that fails is reported by its logs
 		b.Space, b.held = g.verifyInodesLocked(space), g.mu.reserve.size()
 	}
 	if b.FreeFiles < min(b.fileReserve(), lastFiles) { // otherwise they do not matter
 		b.heldFiles = g.mu.reserve.countFiles()
 	}
+	// Deletions hide our own writes from a measurement, and only a measurement shows those of others.
+	g.mu.filled += max(written, leftBefore-b.left())
+	b.bytesPerSecond = max(b.bytesPerSecond, g.mu.filled)
 	g.last.Store(&b)
+	if g.mu.onLow != nil && b.isLow() {
+		g.mu.onLow()
+	}
 	was := state(g.state.Load())
 	now := b.next(was)
 	if was != roomy || g.hasFailedLocked() {
@@ -235,6 +255,9 @@ func (g *Guard) Tend(mayHold bool) (err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	b := g.measureLocked()
+	b.bytesPerSecond = g.mu.filled
+	g.mu.filled = 0
+	g.last.Store(&b)
 	if g.hasFailedLocked() {
 		return nil // a write may still be taking the reserve, and would never end if that grew again
 	}

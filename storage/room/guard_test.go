@@ -63,7 +63,7 @@ func TestWhenADiskIsFull(t *testing.T) {
 		"the last inodes":          {Space{64 * mib, 60 * mib, 1600, 21}, 3 * mib, full, exhausted},
 		"the rest is for deleting": {Space{Capacity: 64 * mib}, mib / 4, full, exhausted},
 	} {
-		if got := (balance{c.Space, c.held, 10, sizing{maxReserve: MaxReserve}}).next(c.was); got != c.want {
+		if got := (balance{c.Space, c.held, 10, sizing{maxReserve: MaxReserve}, 0}).next(c.was); got != c.want {
 			t.Errorf("%s: state %d, want %d", name, got, c.want)
 		}
 	}
@@ -119,6 +119,21 @@ func TestAFastWriterIsStoppedBeforeTheReserveIsUsed(t *testing.T) {
 	written, err := d.writeWhile("0.log", func() bool { return !d.IsFull() })
 	if s := d.Status(); err != nil || written < 4*mib || s.Held != 3*mib || d.free() < mib/2 {
 		t.Errorf("after %d bytes: error %v, %+v, %d free; want a whole reserve", written, err, s, d.free())
+	}
+}
+
+func TestADiskIsLowEarlierWhileItFillsFast(t *testing.T) {
+	d := newSmallDisk(t)
+	d.foreign = 0
+	d.tend()
+	written, err := d.writeWhile("0.log", func() bool { return !d.IsLow() })
+	if err != nil || written == 0 || written > 16*mib {
+		t.Errorf("low after %d bytes within a second, error %v; want that within a quarter of the disk", written, err)
+	}
+	d.tend()
+	d.tend()
+	if d.IsLow() {
+		t.Errorf("the idle disk is low with %+v, want the usual delays again", d.Status())
 	}
 }
 

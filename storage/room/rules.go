@@ -9,6 +9,8 @@ const (
 	maxFreeFiles = 512
 	// lastFiles are for a start, and for the logs that were just begun: each takes three.
 	lastFiles = 32
+	// lowSeconds is the time that retention and the file system get to free deleted records.
+	lowSeconds = 5
 )
 
 // state is how full a disk is.
@@ -25,6 +27,7 @@ type balance struct {
 	Space
 	held, heldFiles int64
 	sizing
+	bytesPerSecond int64 // at which the disk has lately been filled
 }
 
 func (b balance) reserve() int64 { return b.thresholds(b.Capacity).Reserve }
@@ -42,6 +45,14 @@ func (b balance) left() int64 { return b.Free + b.held }
 
 // spare is how much is left for new records. It is negative on a full disk.
 func (b balance) spare() int64 { return b.left() - b.reserve() }
+
+// isLow reports whether the disk is nearly full, or will be within lowSeconds.
+func (b balance) isLow() bool {
+	if b.Capacity == 0 {
+		return false
+	}
+	return b.spare() < b.thresholds(b.Capacity).TierHeadroom+lowSeconds*b.bytesPerSecond || b.FreeFiles < 2*b.fileReserve()
+}
 
 // next returns the state after a measurement. A full disk needs a margin to count as roomy, so that
 // its replicas do not come and go with each segment.
