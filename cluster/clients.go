@@ -79,6 +79,7 @@ func (n *Node) serve() error {
 		n.clients.handlers.HasLostProtection = func() bool { return authorizer == nil && n.config.Settings[control.ACLsSetting] == "" }
 		n.run.background.Go(func() { n.security.RestoreProtection(n.controlPlane.controller, n.clients.handlers.Settings) })
 	}
+	n.metrics.AddHealthMetrics(func() int { return len(allNotes.Unreadable(n.metadata.Image())) }, n.clients.handlers.HasLostProtection)
 	n.clients.handlers.RoomStatus = n.partitions.rooms.Status
 	n.clients.handlers.SpeedStatus = selfCheck{n}.status
 	n.clients.handlers.Clients = tracking.NewTracker(time.Now)

@@ -229,6 +229,7 @@ func (n *Node) watchPartitions(p *placement.Placement) {
 		status, err := n.quorum.Status()
 		return err == nil && status.SelfLeads
 	})
+	n.metrics.AddQuorumMetrics(selfCheck{n}.quorumState)
 	n.metrics.AddElectionMetrics(p.Elections)
 	n.metrics.AddRoomMetrics(n.partitions.rooms.Status)
 	n.metrics.AddDutyMetrics(n.duties)

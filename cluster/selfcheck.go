@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -36,6 +37,38 @@ func (c selfCheck) onlineDirs() (paths []string) {
 
 // countAside returns how many live brokers are set aside for being slow.
 func (c selfCheck) countAside() int { return len(slowBrokersOf(c.n.metadata.Image())) }
+
+// quorumState returns nil unless this node is the controller. The other nodes may know outdated voters.
+func (c selfCheck) quorumState() *metrics.QuorumState {
+	status, err := c.n.quorum.Status()
+	if err != nil || !status.SelfLeads {
+		return nil
+	}
+	image := c.n.metadata.Image()
+	s := &metrics.QuorumState{IsStuck: c.n.controlPlane.supervisor.StuckFor() >= lastingDelay}
+	for _, member := range status.Members {
+		if !member.Votes {
+			continue
+		}
+		s.Voters++
+		b := image.BrokerByDirectory(member.ID)
+		isSilent := time.Since(status.Progress[member.ID].LastAnsweredRequest) > lastingDelay
+		if member.ID != c.n.dir.ID && (b == nil || b.Fenced || isSilent) {
+			s.Down++
+		}
+	}
+	brokers := 0
+	image.Brokers(func(*metadata.BrokerInfo) bool {
+		brokers++
+		return true
+	})
+	wanted := min(c.n.settings.atStart.Controller.Voters, brokers)
+	if wanted%2 == 0 { // the controller keeps the number of voters odd
+		wanted--
+	}
+	s.Missing = max(wanted-s.Voters, 0)
+	return s
+}
 
 func (c selfCheck) status() (s measure.SpeedStatus) {
 	hangs := c.n.partitions.directories.Hangs()

@@ -78,6 +78,7 @@ func (g *shareGroups) stats(ctx context.Context, all []groups.SharedBy, image *m
 			if s.Oldest != wire.NoTimestamp {
 				sum.OldestAge = max(sum.OldestAge, time.Since(time.UnixMilli(int64(s.Oldest))))
 			}
+			sum.IsWithheld = s.WithheldBy != ""
 			if s.Problem != "" {
 				sum.Problems++
 			}

@@ -71,7 +71,7 @@ func TestPrometheus(t *testing.T) {
 		controller := f.controller()
 		dead := f.others(controller)
 		dead[0].kill()
-		f.expectAlerts(p, "KraftgoBrokerDown", "KraftgoBrokerFenced", "KraftgoPartitionsOffline", "KraftgoPartitionsUnderReplicated", "KraftgoWritesRefused")
+		f.expectAlerts(p, "KraftgoBrokerDown", "KraftgoBrokerFenced", "KraftgoPartitionsOffline", "KraftgoPartitionsUnderReplicated", "KraftgoWritesRefused", "KraftgoVotersDown")
 		// Each attempt to write is refused. The metrics have the counter of these errors only from
 		// the first refusal on. So Prometheus sees the counter rise only with a later refusal, and
 		// the test tries again until the alert fires.
@@ -241,6 +241,16 @@ var alertFaults = map[string]alertFault{
 	"KraftgoShareRecordsLost":          {`$`, `kraftgo_share_records_lost_total{group="slow",topic="orders"} COUNT` + "\n", "topic orders before share group slow", nil},
 	"KraftgoShareGroupBehind":          {`$`, queueMetrics("dead", 0), "share group dead", nil},
 	"KraftgoShareGroupBlocked":         {`$`, `kraftgo_share_partitions_with_problem{group="stuck",topic="orders"} 2` + "\n" + queueMetrics("patient", 5), "2 partitions of topic orders", nil},
+	"KraftgoVotersMissing":             {`(?m)^(kraftgo_quorum_voters_missing) 0`, "$1 1", "lacks 1 voters", nil},
+	"KraftgoVotersDown":                {`(?m)^(kraftgo_quorum_voters_down) 0`, "$1 1", "1 voters", nil},
+	"KraftgoControllerStuck":           {`(?m)^(kraftgo_quorum_stuck) 0`, "$1 1", "127.0.0.1:", nil},
+	"KraftgoBrokerUncallable":          {`(?m)^(kraftgo_broker_condition{broker="2",condition="unreachable"}) 0`, "$1 1", "broker 2", nil},
+	"KraftgoProtectionLost":            {`(?m)^(kraftgo_protection_lost) 0`, "$1 1", "127.0.0.1:", nil},
+	"KraftgoNoteUnreadable":            {`(?m)^(kraftgo_metadata_unreadable_notes) 0`, "$1 1", "1 notes", nil},
+	"KraftgoFilesUsedUp":               {`(?m)^(kraftgo_file_descriptors_exhausted) 0`, "$1 1", "127.0.0.1:", nil},
+	"KraftgoShareContentWithheld":      {`(?m)^(kraftgo_share_content_withheld{.*}) 0`, "$1 1", "topic orders", nil},
+	"KraftgoBackupDamaged":             {`(?m)^(kraftgo_backup_damaged) 0`, "$1 1", "lost objects", nil},
+	"KraftgoTierGivenUp":               {`(?m)^(kraftgo_tier_given_up_partitions) 0`, "$1 1", "1 partitions", nil},
 	"KraftgoVersionsDiffer":            {`$`, `kraftgo_build_info{version="0.0",commit="0"} 1` + "\n", "2 versions", nil},
 }
 

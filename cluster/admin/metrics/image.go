@@ -6,6 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -36,6 +38,7 @@ var (
 		gauge("kafka_controller_kafkacontroller_fencedbrokercount", "Brokers that are registered, and do not serve clients because they are down or cut off.", func(s *imageSummary) float64 { return float64(s.fenced) }),
 	}
 	brokerFenced     = prometheus.NewDesc("kraftgo_broker_fenced", "1 for a broker that is registered and does not serve clients, else 0.", []string{"broker"}, nil)
+	brokerCondition  = prometheus.NewDesc("kraftgo_broker_condition", "1 while a broker has a condition, such as unreachable, slow or disk-full, else 0.", []string{"broker", "condition"}, nil)
 	offlineInCluster = prometheus.NewDesc("kraftgo_topic_offline_partitions", "Partitions of a topic that have no leader, in the whole cluster.", []string{"topic"}, nil)
 )
 
@@ -45,6 +48,7 @@ func (imageMetrics) Describe(ch chan<- *prometheus.Desc) {
 		ch <- s.desc
 	}
 	ch <- brokerFenced
+	ch <- brokerCondition
 	ch <- offlineInCluster
 }
 
@@ -63,6 +67,10 @@ func (c imageMetrics) Collect(ch chan<- prometheus.Metric) {
 			fenced = 1
 		}
 		ch <- prometheus.MustNewConstMetric(brokerFenced, prometheus.GaugeValue, fenced, strconv.Itoa(int(b.Broker)))
+		conditions := control.ConditionsOf(summary.image, b)
+		for _, row := range condition.Table {
+			ch <- prometheus.MustNewConstMetric(brokerCondition, prometheus.GaugeValue, oneIf(conditions.Has(row.Condition)), strconv.Itoa(int(b.Broker)), row.Name)
+		}
 		return true
 	})
 }

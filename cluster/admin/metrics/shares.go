@@ -13,6 +13,7 @@ type ShareStats struct {
 	Group, Topic                                        string
 	Waiting, InFlight, Delayed, Dead, DeadPending, Lost int64
 	OldestAge                                           time.Duration
+	IsWithheld                                          bool // its content, from dead letters
 	Problems                                            int
 	// IsComplete is false if a leader has not answered. Waiting, Lost and OldestAge may be too low then, and
 	// are left out.
@@ -36,6 +37,7 @@ var (
 	shareDelayed     = shareDesc("records_delayed", "Records that wait for the delay before their next delivery.")
 	shareDeadPending = shareDesc("dead_letters_pending", "Dead records whose letters are not written yet.")
 	shareOldest      = shareDesc("oldest_record_age_seconds", "Age of the oldest record that a share group has not finished; 0 if there is none.")
+	shareWithheld    = shareDesc("content_withheld", "1 if dead letters lack the content of their records, since the user who asked for it may not read the topic.")
 	shareProblems    = shareDesc("partitions_with_problem", "Partitions whose dead letters cannot be written, or that have too many ranges of unfinished records.")
 	shareDead        = shareDesc("records_dead_total", "Records that were rejected, or whose last delivery has failed.")
 	shareLost        = shareDesc("records_lost_total", "Offsets that were deleted before their delivery or dead letter.")
@@ -43,7 +45,7 @@ var (
 
 // Describe implements [prometheus.Collector].
 func (shareCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{shareWaiting, shareInFlight, shareDelayed, shareDeadPending, shareOldest, shareProblems, shareDead, shareLost} {
+	for _, d := range []*prometheus.Desc{shareWaiting, shareInFlight, shareDelayed, shareDeadPending, shareOldest, shareProblems, shareWithheld, shareDead, shareLost} {
 		ch <- d
 	}
 }
@@ -58,6 +60,7 @@ func (c shareCollector) Collect(ch chan<- prometheus.Metric) {
 		add(shareInFlight, prometheus.GaugeValue, float64(s.InFlight))
 		add(shareDelayed, prometheus.GaugeValue, float64(s.Delayed))
 		add(shareDeadPending, prometheus.GaugeValue, float64(s.DeadPending))
+		add(shareWithheld, prometheus.GaugeValue, oneIf(s.IsWithheld))
 		add(shareProblems, prometheus.GaugeValue, float64(s.Problems))
 		add(shareDead, prometheus.CounterValue, float64(s.Dead))
 		if s.IsComplete {

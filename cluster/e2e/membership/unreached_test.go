@@ -73,6 +73,24 @@ func healthProblem(t *testing.T, n *kraftgotest.Node, kind operate.ProblemKind) 
 	return operate.Problem{}
 }
 
+func TestMetricsShowANodeThatCannotGetAVote(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	first := kraftgotest.Start(t, nil)
+	awaitMetric := func(name string, want int) {
+		wait.Until(t, fmt.Sprint(name, " is ", want), func() bool { return nodetest.Metric(t, first, name) == want })
+	}
+	first.Join(nil)
+	awaitMetric("kraftgo_quorum_voters_missing", 0)
+	name := newStaleName(t)
+	third := first.Join(map[string]string{"internal.advertised.listener": name.Addr().String()})
+	awaitMetric(`kraftgo_broker_condition{broker="3",condition="unreachable"}`, 1)
+	awaitMetric("kraftgo_quorum_voters", 1)
+	awaitMetric("kraftgo_quorum_voters_missing", 2)
+	third.Stop()
+	awaitMetric("kraftgo_quorum_voters_down", 0) // it has no vote
+}
+
 // A voter starts again under an address at which it cannot be called yet, as behind a cache of names.
 func TestANodeThatCannotBeCalledIsNotReady(t *testing.T) {
 	wait.Long(t)
