@@ -169,7 +169,7 @@ const waysToMakeRoom = "'kraftgo topic trim' deletes old records, 'kraftgo confi
 	tieredTopicAdvice
 
 // waysToMakeRoomWithoutTime replaces waysToMakeRoom while deletion by age waits.
-const waysToMakeRoomWithoutTime = "'kraftgo topic trim NAME --partition N --until offset:N' deletes the records below an offset, and 'kraftgo config set topic NAME retention.bytes=BYTES' limits each partition. " +
+const waysToMakeRoomWithoutTime = "'kraftgo topic trim' with --partition and --until offset:N deletes the records below an offset, and 'kraftgo config set topic NAME retention.bytes=BYTES' limits each partition. " +
 	"Retention by age frees nothing until the nodes agree on the time. Neither command is for a tiered topic: its files go by themselves when the backup works ('kraftgo bucket status')"
 
 // tieredTopicAdvice goes with each advice to delete old records, since those of a tiered topic are not on the disk.
