@@ -259,10 +259,13 @@ func (p *PartitionRecord) appendTo(b []byte) []byte {
 	b = wire.AppendInt32(b, int32(p.LeaderEpoch))
 	b = wire.AppendInt32(b, int32(p.Epoch))
 	b = appendBrokers(appendBrokers(appendBrokers(appendBrokers(b, p.Adding), p.Removing), p.ELR), p.LastKnownELR)
-	if p.LossEpoch == 0 && !p.AwaitsTier {
+	if p.LossEpoch == 0 && !p.AwaitsTier && !p.Transfer.IsPending {
 		return appendUnsynced(b, p.Unsynced)
 	}
 	b = wire.AppendInt32(wire.AppendBool(b, p.Unsynced), int32(p.LossEpoch))
+	if p.Transfer.IsPending {
+		return wire.AppendInt32(wire.AppendBool(b, p.AwaitsTier), int32(p.Transfer.To))
+	}
 	if p.AwaitsTier {
 		b = wire.AppendBool(b, true)
 	}
@@ -280,6 +283,7 @@ func (p *PartitionRecord) decode(r *wire.Reader) {
 		p.LossEpoch = wire.LeaderEpoch(r.Int32())
 	}
 	p.AwaitsTier = r.Remaining() > 0 && r.Bool()
+	p.Transfer = readTransfer(r)
 }
 
 // Type implements [Record].
@@ -292,10 +296,14 @@ func (p *PartitionChange) appendTo(b []byte) []byte {
 	b = wire.AppendInt32(b, int32(p.Leader))
 	b = appendBrokers(wire.AppendBool(b, p.BumpLeaderEpoch), p.Replicas)
 	b = appendBrokers(appendBrokers(appendBrokers(appendBrokers(b, p.Adding), p.Removing), p.ELR), p.LastKnownELR)
-	if p.LeastLeaderEpoch == 0 && !p.MayLoseRecords && p.TierWait == TierWaitStays {
+	if p.LeastLeaderEpoch == 0 && !p.MayLoseRecords && p.TierWait == TierWaitStays && !p.Transfer.IsPending {
 		return appendUnsynced(b, p.Unsynced)
 	}
 	b = wire.AppendInt32(wire.AppendBool(b, p.Unsynced), int32(p.LeastLeaderEpoch))
+	if p.Transfer.IsPending {
+		b = wire.AppendInt8(wire.AppendBool(b, p.MayLoseRecords), int8(p.TierWait))
+		return wire.AppendInt32(b, int32(p.Transfer.To))
+	}
 	if p.TierWait != TierWaitStays {
 		return wire.AppendInt8(wire.AppendBool(b, p.MayLoseRecords), int8(p.TierWait))
 	}
@@ -318,6 +326,7 @@ func (p *PartitionChange) decode(r *wire.Reader) {
 	if r.Remaining() > 0 {
 		p.TierWait = TierWait(r.Int8())
 	}
+	p.Transfer = readTransfer(r)
 }
 
 // Type implements [Record].

@@ -89,6 +89,7 @@ func (s *State) BeginHistory(id HistoryID, highestTerm wire.Term) wire.Term {
 		for i := range updated.Partitions {
 			p := &updated.Partitions[i]
 			p.Leader, p.ISR, p.ELR, p.LastKnownELR = wire.NoBroker, nil, nil, p.Replicas
+			p.Transfer = LeaderTransfer{}
 			p.LeaderEpoch += historyEpochStep
 			if m.Config(Resource{ResourceMirroredTopic, t.Name}) != nil && p.LeaderEpoch.IsMirrored() {
 				// The lost history may have made the partition writable, which moves its epoch to the next range.

@@ -100,6 +100,8 @@ type PartitionInfo struct {
 	// AwaitsTier says that the topic is tiered, and that the leader may lack records which only the
 	// bucket has. No replica leads or follows until the leader has compared its log with the bucket.
 	AwaitsTier bool
+	// Transfer names the next leader while a planned change waits until that has caught up.
+	Transfer LeaderTransfer
 }
 
 // Reassigning reports whether a reassignment is under way.
@@ -330,6 +332,7 @@ func partitionRecord(t *Topic, i int) *PartitionRecord {
 		Topic: t.ID, Partition: wire.Partition(i), Replicas: p.Replicas, ISR: p.ISR,
 		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Epoch: p.Epoch,
 		Adding: p.Adding, Removing: p.Removing, ELR: p.ELR, LastKnownELR: p.LastKnownELR, Unsynced: p.Unsynced, LossEpoch: p.LossEpoch, AwaitsTier: p.AwaitsTier,
+		Transfer: p.Transfer,
 	}
 }
 

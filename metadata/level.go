@@ -146,6 +146,10 @@ const LevelOfSharedMinimum int16 = 5
 // report what they know to be committed, and followers ask the controller before a doubtful cut.
 const LevelOfLossEpochs int16 = 5
 
+// LevelOfLeaderTransfers is the lowest level at which a planned change of a partition's leader begins
+// with a [LeaderTransfer].
+const LevelOfLeaderTransfers int16 = 6
+
 // TwoInSyncKey is the key of [ResourceCluster] which says that a partition with three replicas or
 // more needs two in sync, unless min.insync.replicas is set.
 const TwoInSyncKey = "min.insync.two.of.three"
@@ -323,6 +327,9 @@ func (c *ConfigRecord) level() int16 {
 }
 
 func (p *PartitionRecord) level() int16 {
+	if p.Transfer.IsPending {
+		return LevelOfLeaderTransfers
+	}
 	if p.AwaitsTier {
 		return LevelOfKeptTiers
 	}
@@ -333,6 +340,9 @@ func (p *PartitionRecord) level() int16 {
 }
 
 func (p *PartitionChange) level() int16 {
+	if p.Transfer.IsPending {
+		return LevelOfLeaderTransfers
+	}
 	if p.TierWait != TierWaitStays {
 		return LevelOfKeptTiers
 	}

@@ -139,6 +139,7 @@ type PartitionRecord struct {
 	Unsynced          bool
 	LossEpoch         wire.LeaderEpoch
 	AwaitsTier        bool
+	Transfer          LeaderTransfer
 }
 
 // TierWait is a change of [PartitionInfo.AwaitsTier].
@@ -170,6 +171,7 @@ type PartitionChange struct {
 	Adding, Removing  []wire.BrokerID
 	ELR, LastKnownELR []wire.BrokerID
 	Unsynced          bool
+	Transfer          LeaderTransfer
 }
 
 // RemoveTopic deletes a topic and its settings. The topic's id is never used again.

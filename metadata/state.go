@@ -195,6 +195,7 @@ func (s *State) applyPartition(r *PartitionRecord) {
 	t.Partitions = append(t.Partitions, PartitionInfo{
 		Replicas: r.Replicas, ISR: r.ISR, Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, Epoch: r.Epoch,
 		Adding: r.Adding, Removing: r.Removing, ELR: r.ELR, LastKnownELR: r.LastKnownELR, Unsynced: r.Unsynced, LossEpoch: r.LossEpoch, AwaitsTier: r.AwaitsTier,
+		Transfer: r.Transfer,
 	})
 	s.image.partitions++
 }
@@ -224,6 +225,7 @@ func (s *State) applyPartitionChange(r *PartitionChange) {
 		p.Replicas = r.Replicas
 	}
 	p.ISR, p.Leader, p.Adding, p.Removing, p.ELR, p.LastKnownELR, p.Unsynced = r.ISR, r.Leader, r.Adding, r.Removing, r.ELR, r.LastKnownELR, r.Unsynced
+	p.Transfer = r.Transfer
 	p.Epoch++
 	if r.BumpLeaderEpoch {
 		p.LeaderEpoch++

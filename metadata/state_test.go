@@ -64,12 +64,13 @@ func (w *recordGenerator) draw(t *rapid.T) Record {
 		w.topics[topic]++
 		return &PartitionRecord{Topic: topic, Partition: wire.Partition(w.topics[topic] - 1), Replicas: []wire.BrokerID{broker}, ISR: []wire.BrokerID{broker}, Leader: broker,
 			Adding: drawBrokers("adding"), Removing: drawBrokers("removing"), ELR: drawBrokers("elr"), LastKnownELR: drawBrokers("last known"), Unsynced: rapid.Bool().Draw(t, "unsynced"),
-			LossEpoch: wire.LeaderEpoch(rapid.IntRange(0, 2).Draw(t, "loss epoch"))}
+			LossEpoch: wire.LeaderEpoch(rapid.IntRange(0, 2).Draw(t, "loss epoch")), Transfer: rapid.SampledFrom([]LeaderTransfer{{}, TransferTo(0)}).Draw(t, "transfer")}
 	case k == 4 && !topic.IsZero() && w.topics[topic] > 0:
 		p := rapid.IntRange(0, w.topics[topic]-1).Draw(t, "partition")
 		return &PartitionChange{Topic: topic, Partition: wire.Partition(p), ISR: drawBrokers("isr"), Leader: wire.NoBroker, BumpLeaderEpoch: rapid.Bool().Draw(t, "bump"),
 			MayLoseRecords: rapid.Bool().Draw(t, "may lose records"),
 			TierWait:       TierWait(rapid.IntRange(0, 2).Draw(t, "tier wait")),
+			Transfer:       rapid.SampledFrom([]LeaderTransfer{{}, TransferTo(broker)}).Draw(t, "transfer"),
 			Replicas:       drawBrokers("replicas"), Adding: drawBrokers("adding"), Removing: drawBrokers("removing"), ELR: drawBrokers("elr"), LastKnownELR: drawBrokers("last known"), Unsynced: rapid.Bool().Draw(t, "unsynced")}
 	case k == 5 && !topic.IsZero():
 		delete(w.topics, topic)

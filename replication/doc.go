@@ -45,6 +45,8 @@
 //     its new broker epoch (KIP-903).
 //   - The controller has set a follower's broker aside as a slow one: the leader proposes an ISR
 //     without it, as long as two others are in sync, and at least the minimum (slow.go).
+//   - The controller plans another leader: acks=1 also waits for that broker, and the leader confirms
+//     with a proposal that it has every acknowledged record (transfer.go).
 //   - A follower's disk hangs: records arrive there and are not synced, so the follower lags and
 //     leaves the ISR.
 //   - A follower has records that the new leader does not have: the follower truncates its log. It

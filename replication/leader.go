@@ -54,6 +54,8 @@ type Proposal struct {
 	// Synced says that all members have synced every acknowledged record, and that the leader
 	// acknowledges only synced records (durability=fsync).
 	Synced bool
+	// Transfer confirms a pending transfer: the next leader has every acknowledged record.
+	Transfer Transfer
 }
 
 // Assignment is what the metadata says about a partition that this broker leads.
@@ -79,6 +81,8 @@ type Assignment struct {
 	// members of this ISR have every acknowledged record. The controller then clears LastKnownELR
 	// or Unsynced.
 	Unconfirmed, Unsynced bool
+	// Transfer is the planned change of the leader that waits for this leader's confirmation.
+	Transfer Transfer
 }
 
 // Leader is the state of a partition on its leader, in one leader epoch. When the high watermark
@@ -114,6 +118,9 @@ type Leader struct {
 	proposed       []wire.BrokerID // the proposed ISR until it is settled, or nil
 	nextProposalAt time.Duration   // earliest time of the next proposal; set after a refusal
 	highWatermark  wire.Offset
+	// acksOneEnd is the end of the records that may have been acknowledged with acks=1. These include
+	// all records from before this epoch.
+	acksOneEnd wire.Offset
 }
 
 // progress is what the leader knows of a follower. The first fetch with a newer broker epoch resets
@@ -160,6 +167,7 @@ func NewLeader(c LeaderConfig) *Leader {
 	l := &Leader{
 		id: c.ID, assigned: c.Assigned, epochStart: c.OwnMarks.End, durability: c.Durability, lagMax: c.LagMax,
 		eligible: c.Eligible, ownMarks: c.OwnMarks, followers: map[wire.BrokerID]*progress{}, highWatermark: min(c.HighWatermark, c.OwnMarks.End),
+		acksOneEnd: c.OwnMarks.End,
 	}
 	l.trackFollowers(c.Now)
 	l.advanceWatermark(c.Now)
@@ -218,7 +226,7 @@ func (l *Leader) ReplicaCount() int { return len(l.assigned.Replicas) }
 func (l *Leader) EnoughInSync() bool { return len(l.assigned.InSync) >= l.assigned.MinInSync }
 
 // AcksOneOffset returns the offset below which records are acknowledged to producers with acks=1.
-// It depends on the leader's own log alone.
+// It depends on the leader's own log alone. [Leader.AcknowledgeOne] adds the rule for transfers.
 func (l *Leader) AcksOneOffset() wire.Offset { return l.ownMarks.counted(l.durability) }
 
 // Configure adopts the topic's settings. It reports whether the high watermark moved.
@@ -241,6 +249,10 @@ func (l *Leader) UpdateAssignment(now time.Duration, a Assignment) bool {
 		// metadata, so that the controller refuses it.
 		l.proposed = nil
 	}
+	if a.Transfer.IsPending {
+		// No event would repeat the confirmation of an idle partition after the pause.
+		l.nextProposalAt = 0
+	}
 	for id, f := range l.followers {
 		if slices.Contains(l.assigned.InSync, id) && !slices.Contains(a.InSync, id) {
 			// The follower's disk may have failed while its broker is still live. So the follower
@@ -259,8 +271,11 @@ func (l *Leader) ProposalRefused(now time.Duration, p Proposal) bool {
 	if p.LeaderEpoch != l.assigned.Epoch {
 		return false
 	}
-	l.nextProposalAt = now + refusedRetryInterval
-	if p.PartitionEpoch != l.assigned.PartitionEpoch {
+	isSettled := p.PartitionEpoch != l.assigned.PartitionEpoch
+	if !isSettled || !l.assigned.Transfer.IsPending {
+		l.nextProposalAt = now + refusedRetryInterval
+	}
+	if isSettled {
 		return false // newer metadata has settled the proposal already
 	}
 	l.proposed = nil
@@ -408,12 +423,13 @@ func (l *Leader) Propose(now time.Duration) *Proposal {
 		synced = l.durability == Fsync
 		mustPropose = mustPropose || l.EnoughInSync() && (l.assigned.Unconfirmed || synced)
 	}
-	if !mustPropose {
+	transfer := l.confirmedTransfer(isr)
+	if !mustPropose && !transfer.IsPending {
 		return nil
 	}
 	slices.Sort(isr)
 	l.proposed = isr
-	p := &Proposal{LeaderEpoch: l.assigned.Epoch, PartitionEpoch: l.assigned.PartitionEpoch, ISR: make([]Member, len(isr)), Synced: synced}
+	p := &Proposal{LeaderEpoch: l.assigned.Epoch, PartitionEpoch: l.assigned.PartitionEpoch, ISR: make([]Member, len(isr)), Synced: synced, Transfer: transfer}
 	for i, id := range isr {
 		p.ISR[i] = Member{id, NoBrokerEpoch}
 		if f := l.followers[id]; f != nil && f.fetched {

@@ -401,5 +401,6 @@ func (a *Agent) step(ctx context.Context) (soon bool, err error) {
 	}
 	a.updateSession(sent, response)
 	a.update(func() { a.mu.lastResponse = response })
-	return response.Soon || response.Fenced && a.isReady.Load() && !shutdown, nil
+	awaitsTransfers := shutdown && !response.Fenced
+	return response.Soon || awaitsTransfers || response.Fenced && a.isReady.Load() && !shutdown, nil
 }

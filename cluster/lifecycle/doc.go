@@ -78,6 +78,8 @@
 //     logs the reason;
 //   - a broker's metadata has another hash than the controller's at the same index: the broker
 //     stops and logs it;
+//   - a running leader is to be replaced: the change waits until the next leader has caught up, for at
+//     most [control.TransferTimeout] (transfers.go). Other changes go on meanwhile;
 //   - a broker shuts down: it keeps serving until the brokers that take over its leaderships know
 //     of them, for at most 0.7 s;
 //   - a broker shuts down while no controller answers: it waits for 1.5 s, and stops.

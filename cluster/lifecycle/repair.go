@@ -263,6 +263,9 @@ func (l *Supervisor) ElectLeaders(ctx context.Context, unclean bool, list []wire
 		}
 		return records
 	})
+	if err == nil && !unclean {
+		err = l.awaitElections(ctx, results)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -21,10 +21,17 @@ const successorTimeout = 700 * time.Millisecond
 // successorTimeout. Then it fences the broker. Until then the broker keeps serving, and refers
 // clients to the new leaders. So when the broker stops, the new leaders know that they lead, unless
 // the time was too short. The parameter failure is that of [HeartbeatRequest].
+//
+// While leader transfers are pending, retireBroker returns without fencing the broker, which repeats
+// its request. A heartbeat that waited for them would cost the broker its lease.
 func (l *Supervisor) retireBroker(ctx context.Context, id wire.BrokerID, epoch wire.BrokerEpoch, failure string) error {
 	isSameEpoch := func(m *metadata.Image) bool {
 		b := m.Broker(id)
 		return b != nil && b.Epoch == epoch
+	}
+	isTransferring := func(m *metadata.Image) bool { return len(control.TransfersFrom(m, id)) > 0 }
+	if m := l.opts.Quorum.Image(); failure == "" && isSameEpoch(m) && m.Broker(id).ShuttingDown && isTransferring(m) {
+		return nil
 	}
 	silent := l.silentHeirs(ctx, id)
 	err := l.opts.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
@@ -32,14 +39,18 @@ func (l *Supervisor) retireBroker(ctx context.Context, id wire.BrokerID, epoch w
 			return nil
 		}
 		records := afterKeepingEligible(m, id, silent, func(m *metadata.Image) []metadata.Record { return control.BeginShutdown(m, id) })
+		if failure != "" {
+			records = control.SkipTransfers(m, id, records)
+		}
 		return append(records, control.NoteFailure(m, id, failure)...)
 	})
-	if err != nil {
+	if err != nil || isTransferring(l.opts.Quorum.Image()) {
 		return err
 	}
 	l.awaitMetadata(ctx, id)
 	return l.opts.Controller.Change(ctx, func(m *metadata.Image) []metadata.Record {
-		if !isSameEpoch(m) {
+		// A follower that has just joined an ISR begins another transfer.
+		if !isSameEpoch(m) || isTransferring(m) {
 			return nil
 		}
 		return control.Fence(m, id, true)

@@ -63,7 +63,14 @@ func (l *Supervisor) treat(ctx context.Context, m *metadata.Image, r control.Tri
 		l.commit(ctx, func(m *metadata.Image) []metadata.Record { return control.ForgetReturns(m, id) })
 	}
 	for _, s := range due {
-		if l.commit(ctx, func(m *metadata.Image) []metadata.Record { return control.SetAsideSlow(m, s) }) {
+		demote := func(m *metadata.Image) []metadata.Record {
+			records := control.SetAsideSlow(m, s)
+			if s.IsStall() {
+				return control.SkipTransfers(m, s.Broker, records)
+			}
+			return records
+		}
+		if l.commit(ctx, demote) {
 			l.opts.Log.Warn("broker is slow; it is set aside", "broker", s.Broker, "cause", s.Cause, "delay_ms", s.DelayMs, "others_ms", s.OthersMs)
 		}
 	}

@@ -156,6 +156,7 @@ func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 	running.Go(func() { l.maintainQuorum(ctx) })
 	running.Go(func() { l.repairPartitions(ctx) })
 	running.Go(func() { l.electEligible(ctx) })
+	running.Go(func() { l.watchTransfers(ctx) })
 	running.Go(func() { l.dropOutdated(ctx) })
 	running.Go(func() { l.rebuild(ctx) })
 	running.Go(func() { l.removeExpiredTokens(ctx) })

@@ -186,6 +186,7 @@ var beginsAtLevel = map[int16][]string{
 		"the fencing of transactional producers whose partition has taken its records from the bucket",
 		"a notice in the health, also after a mirror is deleted, while only an override protects a migrated topic",
 		"elections that keep trimmed records deleted when a node returns from a stale snapshot",
+		"planned leader changes that lose no record with acks=1",
 	},
 }
 

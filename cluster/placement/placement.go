@@ -160,6 +160,7 @@ func (p *Placement) addAssigned(list []replica.Assignment, image *metadata.Image
 		Assignment: replication.Assignment{
 			Epoch: info.LeaderEpoch, PartitionEpoch: info.Epoch, Replicas: info.Replicas, Adding: info.Adding, InSync: info.ISR, Slow: slow, Full: full,
 			Unconfirmed: len(info.LastKnownELR) > 0, Unsynced: info.Unsynced, MinInSync: p.opts.Settings.MinInSync(image, t.Name, info),
+			Transfer: replication.Transfer(info.Transfer),
 		},
 		MayLackRecords: len(info.Replicas) > 1 && slices.Contains(info.LastKnownELR, self),
 		AwaitsTier:     info.AwaitsTier,

@@ -23,6 +23,8 @@ type controller struct {
 	sessions map[wire.BrokerID]session
 	ticks    int     // number of calls of tick
 	survey   *survey // the present survey, or nil
+
+	transfers control.TransferWatch
 }
 
 // session is the time until which a registered broker counts as alive. Each heartbeat extends it.
@@ -137,6 +139,7 @@ func (c *controller) tick() {
 		c.change("session", func(m *metadata.Image) []metadata.Record { return control.Fence(m, id, false) })
 	}
 	c.change("mend", control.SettlePartitions)
+	c.change("transfers", func(m *metadata.Image) []metadata.Record { return c.transfers.Plan(time.Time{}.Add(w.now), m) })
 	c.change("compare", c.electEligible)
 	if c.ticks++; c.ticks%60 == 0 { // every 3 s
 		c.change("balance", func(m *metadata.Image) []metadata.Record {

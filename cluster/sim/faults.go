@@ -385,10 +385,16 @@ func (w *world) findNotPreferred() (p *partitionFacts, leader, preferred wire.Br
 	return p, info.Leader, info.Replicas[0]
 }
 
-// electPreferred makes the preferred leader of a partition its leader.
+// electPreferred makes the preferred leader of a partition its leader. It does not wait for the present
+// leader, like a demotion whose transfer has timed out.
 func (w *world) electPreferred(reason string, p *partitionFacts) {
 	w.controller.change(reason, func(m *metadata.Image) []metadata.Record {
 		records, _ := control.ElectPreferred(m, []wire.TopicPartition{p.name})
+		for _, r := range records {
+			if c := r.(*metadata.PartitionChange); c.Transfer.IsPending {
+				c.Leader, c.BumpLeaderEpoch, c.Transfer = c.Transfer.To, true, metadata.LeaderTransfer{}
+			}
+		}
 		return records
 	})
 }

@@ -325,6 +325,9 @@ func (h *localReplica) sendProposal() {
 	h.proposing = true
 	proposal := *h.proposal
 	q := control.AlterISR{Topic: h.facts.id.Topic, Partition: h.facts.id.Partition, LeaderEpoch: proposal.LeaderEpoch, PartitionEpoch: proposal.PartitionEpoch, Synced: proposal.Synced}
+	if proposal.Transfer.IsPending {
+		q.TransferTo = &proposal.Transfer.To
+	}
 	for _, m := range proposal.ISR {
 		q.ISR = append(q.ISR, control.ISRMember{Broker: m.Broker, Epoch: m.Epoch})
 	}

@@ -229,7 +229,7 @@ func (p *process) assign(t *metadata.Topic, i wire.Partition) {
 	case info.Leader == self:
 		h.partition.Lead(replication.Assignment{
 			Epoch: info.LeaderEpoch, PartitionEpoch: info.Epoch, Replicas: info.Replicas, InSync: info.ISR, Unconfirmed: len(info.LastKnownELR) > 0, Unsynced: info.Unsynced,
-			MinInSync: control.Settings{Broker: self}.MinInSync(p.image, t.Name, info),
+			MinInSync: control.Settings{Broker: self}.MinInSync(p.image, t.Name, info), Transfer: replication.Transfer(info.Transfer),
 		})
 	case info.Leader == wire.NoBroker:
 		h.partition.Resign()

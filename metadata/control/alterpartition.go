@@ -17,6 +17,9 @@ type AlterISR struct {
 	// Synced says that all members of this ISR have synced the acknowledged records, and that the
 	// leader acknowledges only synced records.
 	Synced bool `json:"Synced"`
+	// TransferTo confirms the pending transfer to this broker: it has all acknowledged records. It is
+	// set from [metadata.LevelOfLeaderTransfers] on.
+	TransferTo *wire.BrokerID `json:"TransferTo,omitempty"`
 }
 
 // ISRMember is a member of the ISR, with the broker epoch that the leader knows. -1: the leader
@@ -29,7 +32,7 @@ type ISRMember struct {
 // AlteredISR is the result of an [AlterISR], and the state of the partition after it. Code
 // NEW_LEADER_ELECTED means that the change took effect, and that another broker leads now. This
 // happens when the change completes a reassignment that removes the leader, or when the leader is
-// shutting down and another broker has joined the ISR.
+// shutting down and another broker has joined the ISR, or when the change confirms a transfer.
 type AlteredISR struct {
 	Code           wire.ErrorCode      `json:"Code"`
 	Leader         wire.BrokerID       `json:"Leader"`
@@ -80,6 +83,9 @@ func AlterPartition(m *metadata.Image, broker wire.BrokerID, epoch wire.BrokerEp
 			if isr := brokersOf(q.ISR); !sameMembers(isr, p.ISR) {
 				want.isr = isr
 			}
+			if q.TransferTo != nil && p.Transfer == metadata.TransferTo(*q.TransferTo) {
+				want.confirmed = p.Transfer
+			}
 			if c := e.planChange(t, q.Partition, want); c != nil {
 				records = append(records, c)
 				p.ISR, p.Leader = c.ISR, c.Leader
@@ -93,9 +99,7 @@ func AlterPartition(m *metadata.Image, broker wire.BrokerID, epoch wire.BrokerEp
 			}
 		} else if results[i].Code == wire.ErrIneligibleReplica && !seen[id] {
 			seen[id] = true
-			records = append(records, &metadata.PartitionChange{
-				Topic: q.Topic, Partition: q.Partition, ISR: p.ISR, Leader: p.Leader, Adding: p.Adding, Removing: p.Removing, ELR: p.ELR, LastKnownELR: p.LastKnownELR, Unsynced: p.Unsynced,
-			})
+			records = append(records, restate(t, q.Partition))
 			p.Epoch++
 		}
 		a := &results[i]

@@ -20,6 +20,9 @@ func BalanceLeaders(m *metadata.Image, percent int, limit int) (records []metada
 	preferredCount, canReturnCount := map[wire.BrokerID]int{}, map[wire.BrokerID]int{}
 	canReturn := func(t *metadata.Topic, i wire.Partition) bool {
 		p := &t.Partitions[i]
+		if p.Transfer.IsPending {
+			return false
+		}
 		return p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) && e.live(p.Replicas[0]) && !e.priorityIn(t.ID, i).isDemoted(p.Replicas[0])
 	}
 	m.Topics(func(t *metadata.Topic) bool {

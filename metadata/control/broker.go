@@ -206,7 +206,7 @@ func Unfence(m *metadata.Image, id wire.BrokerID) []metadata.Record {
 
 // BeginShutdown plans the first step of a broker's shutdown. The broker continues to serve, but
 // leaves the ISRs and gives up its leaderships, except for partitions that no other broker can
-// lead. [Fence] plans the second step, when all brokers know of the first.
+// lead. [Fence] plans the second step, when its transfers have ended and all brokers know of that.
 func BeginShutdown(m *metadata.Image, id wire.BrokerID) []metadata.Record {
 	b := m.Broker(id)
 	if b == nil || !b.Live() {
@@ -214,8 +214,12 @@ func BeginShutdown(m *metadata.Image, id wire.BrokerID) []metadata.Record {
 	}
 	state := &metadata.BrokerState{Broker: id, Epoch: b.Epoch, ShuttingDown: true}
 	one := []wire.BrokerID{id}
-	records := newElectionRules(m.With(state)).planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+	e := newElectionRules(m.With(state))
+	records := e.planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
 		want := unchanged(p)
+		if p.Leader == id && slices.ContainsFunc(p.ISR, e.live) {
+			return want, true // the leader leaves the ISR when it is replaced
+		}
 		want.isr = without(p.ISR, one)
 		return want, slices.Contains(p.ISR, id)
 	})

@@ -12,6 +12,7 @@
 //   - effective.go: which value of a setting is in force on a broker;
 //   - broker.go: register, fence and unfence brokers; assign producer ids;
 //   - electionrules.go: which replicas of a partition are eligible, and which one leads;
+//   - transfer.go: replace a running leader without losing records; transferwatch.go: its timeout;
 //   - mininsync.go: how many replicas must be in sync; heirs.go: who stays eligible after a power cut;
 //   - compare.go: elect an eligible replica by the logs; cuts.go: may a follower cut its log?
 //   - alterpartition.go: change ISRs, as partition leaders request;

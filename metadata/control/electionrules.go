@@ -89,6 +89,9 @@ type target struct {
 	mayHaveLost      bool             // earlier elections may have lost records, and have left no LossEpoch
 	leastLeaderEpoch wire.LeaderEpoch // see [electionRules.epochAboveLogs]
 	tierWait         metadata.TierWait
+
+	confirmed metadata.LeaderTransfer // the leader has confirmed this transfer
+	transfer  metadata.LeaderTransfer // if it is pending, the leader stays, and no reassignment ends
 }
 
 // unchanged returns the target that requests no change of p. planChange may still change the
@@ -97,8 +100,8 @@ func unchanged(p *metadata.PartitionInfo) target {
 	return target{isr: p.ISR, replicas: p.Replicas, adding: p.Adding, removing: p.Removing, uncleanLeader: wire.NoBroker, comparedLeader: wire.NoBroker}
 }
 
-// planChange returns the change that brings a partition to its target, or nil if no change is
-// needed.
+// planImmediateChange returns the change that brings a partition to its target, or nil if no change
+// is needed.
 //
 //   - A reassignment whose new replicas are in sync is completed (see [target.completeReassignment]
 //     for the exceptions).
@@ -111,18 +114,19 @@ func unchanged(p *metadata.PartitionInfo) target {
 //   - A broker that is shutting down stays in the ISR, and may lead, only while the ISR has no live
 //     member.
 //   - A broker that cannot be called, or is set aside, leads only if no other one can.
-func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want target) *metadata.PartitionChange {
+func (e *electionRules) planImmediateChange(t *metadata.Topic, i wire.Partition, want target) *metadata.PartitionChange {
 	p := &t.Partitions[i]
-	if live := filter(want.isr, e.live); len(live) > 0 {
+	mayStay := func(id wire.BrokerID) bool { return e.live(id) || want.transfer.IsPending && id == p.Leader }
+	if live := filter(want.isr, mayStay); len(live) > 0 {
 		want.isr = live
 	}
-	if len(want.adding)+len(want.removing) > 0 {
+	if len(want.adding)+len(want.removing) > 0 && !want.transfer.IsPending {
 		want.completeReassignment(p, e.minInSyncOf(t.Name, without(want.replicas, want.removing), nil))
 	}
 	minInSync := e.minInSyncOf(t.Name, want.replicas, want.adding)
 	c := &metadata.PartitionChange{
 		Topic: t.ID, Partition: i, ISR: want.isr, Leader: wire.NoBroker, Replicas: want.replicas, Adding: want.adding, Removing: want.removing,
-		LeastLeaderEpoch: want.leastLeaderEpoch, MayLoseRecords: want.mayHaveLost, TierWait: want.tierWait,
+		LeastLeaderEpoch: want.leastLeaderEpoch, MayLoseRecords: want.mayHaveLost, TierWait: want.tierWait, Transfer: want.transfer,
 	}
 	isrLargeEnough := len(want.isr) >= minInSync
 	if !isrLargeEnough {
@@ -144,7 +148,7 @@ func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want tar
 	// partition epoch.
 	if !c.BumpLeaderEpoch && slices.Equal(c.Replicas, p.Replicas) && sameMembers(c.ISR, p.ISR) && sameMembers(c.ELR, p.ELR) &&
 		sameMembers(c.LastKnownELR, p.LastKnownELR) && sameMembers(c.Adding, p.Adding) && sameMembers(c.Removing, p.Removing) &&
-		c.Unsynced == p.Unsynced && !want.becomesFsync && !c.MayLoseRecords {
+		c.Unsynced == p.Unsynced && !want.becomesFsync && !c.MayLoseRecords && c.Transfer == p.Transfer {
 		return nil
 	}
 	if slices.Equal(c.Replicas, p.Replicas) {
@@ -184,6 +188,9 @@ func (e *electionRules) electLeader(p *metadata.PartitionInfo, want target, minI
 	mayLead := func(id wire.BrokerID) bool { return inSync(id) && e.unfenced(id) }
 	priority := e.priorityIn(c.Topic, c.Partition)
 	switch {
+	case want.transfer.IsPending:
+		c.Leader = p.Leader
+		return
 	case want.electPreferred && inSync(c.Replicas[0]) && e.live(c.Replicas[0]) && !priority.isDemoted(c.Replicas[0]):
 		c.Leader = c.Replicas[0]
 		return

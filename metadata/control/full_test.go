@@ -56,7 +56,7 @@ func TestFullnessBelongsToALogDirectory(t *testing.T) {
 	for level, want := range map[int16]string{metadata.LevelOfReserves: "2 [1] 2 [1]", metadata.LevelOfFullDirectories: "1 [] 2 [1]"} {
 		s := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), second, atLevel(level))
 		vitals := AllVitals{1: {Fullness: Full, Directories: &report}}
-		s.commit(NoteFullDisks(s.image(), vitals)...)
+		s.commit(SkipTransfers(s.image(), 1, NoteFullDisks(s.image(), vitals))...)
 		m, topic := s.image(), s.image().Topic("t")
 		if got := fmt.Sprint(topic.Partitions[0].Leader, FullReplicas(m, topic, 0), topic.Partitions[1].Leader, FullReplicas(m, topic, 1)); got != want {
 			t.Errorf("level %d: the leaders and full replicas are %s, want %s", level, got, want)

@@ -252,17 +252,22 @@ type ElectionResult struct {
 }
 
 // ElectPreferred plans that preferred replicas become leaders. A nil list stands for all
-// partitions. In this case, the result lacks the partitions that need no election.
+// partitions. In this case, the result lacks the partitions that need no election. The plan
+// may only begin transfers: [SettleElections] has the final results.
 func ElectPreferred(m *metadata.Image, list []wire.TopicPartition) ([]metadata.Record, []ElectionResult) {
 	return visitRequested(m, list, func(e *electionRules, t *metadata.Topic, i wire.Partition) (*metadata.PartitionChange, *Refusal) {
 		p := &t.Partitions[i]
 		if p.Leader == p.Replicas[0] {
 			return nil, refuse(wire.ErrElectionNotNeeded, "Leader election not needed for topic partition.")
 		}
+		transfer := metadata.TransferTo(p.Replicas[0])
+		if p.Transfer == transfer {
+			return nil, nil
+		}
 		want := unchanged(p)
 		want.electPreferred = true
 		c := e.planChange(t, i, want)
-		if c == nil || c.Leader != p.Replicas[0] {
+		if c == nil || c.Leader != p.Replicas[0] && c.Transfer != transfer {
 			if e.priorityIn(t.ID, i).isDemoted(p.Replicas[0]) {
 				return nil, refuse(wire.ErrPreferredLeaderNotAvailable, "The preferred leader was not available. It is set aside: see 'kraftgo cluster health'.")
 			}

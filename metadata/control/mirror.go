@@ -51,11 +51,9 @@ func RefuseMirrored(mirror string) *Refusal {
 
 // RaiseLeaderEpoch plans that a partition gets a higher leader epoch, and stays as it is otherwise.
 func RaiseLeaderEpoch(t *metadata.Topic, i wire.Partition, to wire.LeaderEpoch) metadata.Record {
-	p := &t.Partitions[i]
-	return &metadata.PartitionChange{
-		Topic: t.ID, Partition: i, ISR: p.ISR, Leader: p.Leader, BumpLeaderEpoch: true, LeastLeaderEpoch: to,
-		Adding: p.Adding, Removing: p.Removing, ELR: p.ELR, LastKnownELR: p.LastKnownELR, Unsynced: p.Unsynced,
-	}
+	c := restate(t, i)
+	c.BumpLeaderEpoch, c.LeastLeaderEpoch = true, to
+	return c
 }
 
 // lostEpochsPerRange is more than the leader epochs that a lost history can have used in a range

@@ -159,6 +159,9 @@ func (w *world) check(what string, before metadata.PartitionInfo) {
 		fail("the leader epoch went back, or did not rise with a new leader")
 	}
 	e := newElectionRules(m)
+	if to := p.Transfer.To; p.Transfer.IsPending && (to == p.Leader || !slices.Contains(p.ISR, to) || !e.live(to)) {
+		fail("the next leader is not a live follower in the ISR")
+	}
 	switch {
 	case p.Leader == wire.NoBroker:
 		if len(p.ISR) > 0 || slices.ContainsFunc(p.ELR, e.live) {
@@ -336,7 +339,13 @@ func TestEligibleReplicasHaveAllCommittedRecords(t *testing.T) {
 				w.commitPlan("a reassignment", records)
 				w.advanceWatermark()
 			},
-			"settle": func(*rapid.T) { w.commitPlan("SettlePartitions", SettlePartitions(w.image())) },
+			"confirm a transfer": func(*rapid.T) {
+				if p := w.partition(); p.Transfer.IsPending {
+					w.commitPlan("a confirmation", w.confirmTransfer(p))
+				}
+			},
+			"end a transfer": func(*rapid.T) { w.commitPlan("a timeout", SkipTransfers(w.image(), w.leader(), nil)) },
+			"settle":         func(*rapid.T) { w.commitPlan("SettlePartitions", SettlePartitions(w.image())) },
 			"unregister": func(*rapid.T) {
 				if id := drawBroker(); w.image().Broker(id) != nil && rapid.IntRange(0, 3).Draw(t, "really") == 0 {
 					records, _ := Unregister(w.image(), id)

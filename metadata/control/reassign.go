@@ -170,7 +170,8 @@ func reassignTarget(m *metadata.Image, p *metadata.PartitionInfo, q Reassignment
 // If too few of the remaining replicas are in sync, some acknowledged records may be only on the
 // added replicas. So the added replicas cannot leave yet. Instead of ending the reassignment at
 // once, the target then reverses it: the added replicas are removed when enough of the remaining
-// ones are in sync.
+// ones are in sync. It also reverses it if an added replica leads, which must transfer its
+// leadership first.
 //
 // If none of the remaining replicas is in sync or eligible, only an unclean election could give the
 // partition a leader. Then the cancellation is refused, unless unclean returns true.
@@ -192,7 +193,8 @@ func cancelTarget(m *metadata.Image, e *electionRules, p *metadata.PartitionInfo
 		want.uncleanLeader = want.replicas[0]
 		return want, nil
 	}
-	if len(filter(want.isr, e.live)) < e.minInSyncOf(q.Topic, want.replicas, nil) && len(intersect(had, p.Adding)) > 0 {
+	removesLeader := slices.Contains(p.Adding, p.Leader) && e.needsTransfer(p)
+	if removesLeader || len(filter(want.isr, e.live)) < e.minInSyncOf(q.Topic, want.replicas, nil) && len(intersect(had, p.Adding)) > 0 {
 		return reassignTarget(m, p, Reassignment{Replicas: want.replicas}), nil
 	}
 	return want, nil
@@ -206,6 +208,9 @@ func cancelTarget(m *metadata.Image, e *electionRules, p *metadata.PartitionInfo
 func SettlePartitions(m *metadata.Image) []metadata.Record {
 	e := newElectionRules(m)
 	return e.planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+		if e.endsWithTransfer(p) {
+			return target{}, false // TransferWatch knows whether the reassignment is postponed
+		}
 		return unchanged(p), p.Reassigning() || p.Leader == wire.NoBroker && slices.ContainsFunc(p.ELR, e.live)
 	})
 }

@@ -341,6 +341,7 @@ func (m *Manager) Assign(list []Assignment, settings func(topic string) TopicSet
 		}
 		faults = append(faults, m.assign(a, settings))
 	}
+	m.confirmUnopened(list)
 	return errors.Join(faults...)
 }
 

@@ -31,7 +31,7 @@ func newDisk(t *testing.T) (*vfs.Mem, *disk.Disk) {
 }
 
 // A replica that cannot be opened does not prevent the others from being opened, and can be opened
-// later.
+// later. It does not hold up a leader transfer.
 func TestAssignOpensWhatCanBeOpened(t *testing.T) {
 	files := vfs.NewMem()
 	if err := files.Mkdir("/d"); err != nil {
@@ -47,7 +47,12 @@ func TestAssignOpensWhatCanBeOpened(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := NewManager(Options{Env: *NewSingleBrokerEnv(1), Disk: d, Log: slog.New(slog.DiscardHandler)})
+	altered := make(chan []Alteration, 1)
+	alter := func(_ context.Context, list []Alteration) ([]AlterationResult, error) {
+		altered <- list
+		return nil, nil
+	}
+	m := NewManager(Options{Env: *NewSingleBrokerEnv(1), Disk: d, Alter: alter, Log: slog.New(slog.DiscardHandler)})
 	var list []Assignment
 	for i, name := range []string{"a", "b", "c"} {
 		list = append(list, Assignment{Replica: disk.Replica{TopicID: wire.UUID{byte(i + 1)}, Topic: name}, Leader: wire.NoBroker})
@@ -60,6 +65,17 @@ func TestAssignOpensWhatCanBeOpened(t *testing.T) {
 		if got := m.Partition(list[i].Key()) != nil; got != want {
 			t.Errorf("%s has a partition: %v, want %v", list[i].Topic, got, want)
 		}
+	}
+	leading := list[1]
+	leading.Leader, leading.Transfer = 1, replication.Transfer{IsPending: true, To: 2}
+	_ = m.Assign([]Assignment{leading}, settings) // fails as before
+	select {
+	case got := <-altered:
+		if got[0].Transfer != leading.Transfer {
+			t.Errorf("the controller got %+v, want the transfer confirmed", got)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the controller got nothing, want the transfer confirmed")
 	}
 	isUnreadable = false
 	if err := m.Assign(list, settings); err != nil || m.Partition(list[1].Key()) == nil {

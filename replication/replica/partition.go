@@ -187,7 +187,7 @@ type outcomeWait struct {
 type mark uint8
 
 const (
-	leaderMark    mark = iota // see [replication.Leader.AcksOneOffset]: for acks=1
+	leaderMark    mark = iota // see [replication.Leader.AcknowledgeOne]: for acks=1
 	highWatermark             // see [replication.Leader.HighWatermark]: for acks=all
 	lowWatermark              // see [replication.Leader.LowWatermark]: for DeleteRecords
 )
@@ -513,7 +513,6 @@ func (p *Partition) updateMarksLocked() wakeups {
 		}
 	}
 	if len(p.mu.outcomeWaits) > 0 {
-		acksOneOffset := l.AcksOneOffset()
 		woken.produces = p.takeProducesLocked(func(w outcomeWait) bool {
 			switch w.mark {
 			case highWatermark:
@@ -521,7 +520,7 @@ func (p *Partition) updateMarksLocked() wakeups {
 			case lowWatermark:
 				return w.offset <= l.LowWatermark(p.log.Start())
 			}
-			return w.offset <= acksOneOffset
+			return l.AcknowledgeOne(w.offset)
 		})
 	}
 	return woken

@@ -26,6 +26,7 @@ var (
 	Balancing    = Kind{"balancing", "balancing", checkLog}
 	Rebuilding   = Kind{"rebuilding", "the re-creation of lost replicas", checkLog}
 	Elections    = Kind{"elections", "the election of preferred leaders", checkLog}
+	Transfers    = Kind{"leader-transfers", "the transfer of partition leadership", "check the disks and the network of both brokers; 'kraftgo topic elect' repeats an election"}
 	TokenExpiry  = Kind{"token-expiry", "the removal of expired delegation tokens", checkLog}
 	OffsetExpiry = Kind{"offset-expiry", "the removal of expired offsets", checkLog}
 	OffsetStore  = Kind{"offset-store", "the updating of a follower's offset store", checkLog}

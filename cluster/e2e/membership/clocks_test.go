@@ -114,11 +114,10 @@ func TestOneWrongClockDeletesAndRefusesNothing(t *testing.T) {
 			c.errors[0].Store(int64(by))
 			c.write("created", "appended")
 			c.awaitHealth(operate.ClockFarOff, 1, true)
-			for _, p := range c.nodes[0].Metadata().Image().Topic("replicated").Partitions {
-				if p.Leader == 1 {
-					t.Errorf("broker 1 leads with the ISR %v, want another one", p.ISR)
-				}
-			}
+			wait.Until(t, "broker 1 has transferred its leaderships", func() bool {
+				isLed := func(p metadata.PartitionInfo) bool { return p.Leader == 1 }
+				return !slices.ContainsFunc(c.nodes[0].Metadata().Image().Topic("replicated").Partitions, isLed)
+			})
 			wait.Until(t, "another node is the controller", func() bool {
 				s, err := operate.NewClient(c.client).Survey(nodetest.Context(t))
 				return err == nil && s.QuorumErr == nil && s.Broker(1).Quorum == operate.RoleVoter

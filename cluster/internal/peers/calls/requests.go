@@ -52,9 +52,13 @@ func (c *Client) AlterISRs(ctx context.Context, broker wire.BrokerID, epoch wire
 		for i, m := range a.ISR {
 			isr[i] = lifecycle.ISRMember{Broker: m.Broker, Epoch: m.Epoch}
 		}
-		request.Partitions = append(request.Partitions, lifecycle.AlterPartition{
+		q := lifecycle.AlterPartition{
 			Topic: a.Partition.Topic, Partition: a.Partition.Partition, LeaderEpoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, ISR: isr, Synced: a.Synced,
-		})
+		}
+		if a.Transfer.IsPending {
+			q.TransferTo = &a.Transfer.To
+		}
+		request.Partitions = append(request.Partitions, q)
 	}
 	response, err := c.AlterPartition(ctx, request)
 	if err != nil {

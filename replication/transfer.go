@@ -1,0 +1,46 @@
+package replication
+
+import (
+	"slices"
+
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/mutant"
+)
+
+// Transfer is a planned change of the leader, as the metadata announces it. The zero value says that
+// none is pending.
+type Transfer struct {
+	IsPending bool
+	To        wire.BrokerID // the next leader, which is in the ISR
+}
+
+// AcknowledgeOne reports whether the records below end may be acknowledged to a producer with acks=1.
+// If so, they count as acknowledged from now on. The leader must have them, and during a transfer
+// the next leader too.
+func (l *Leader) AcknowledgeOne(end wire.Offset) bool {
+	if end > l.AcksOneOffset() {
+		return false
+	}
+	if l.assigned.Transfer.IsPending && !l.nextLeaderHas(end) && !(mutant.AckAfterConfirming.On() && l.proposed != nil) {
+		return false
+	}
+	l.acksOneEnd = max(l.acksOneEnd, end)
+	return true
+}
+
+// nextLeaderHas reports whether the target of the pending transfer has the records below end.
+func (l *Leader) nextLeaderHas(end wire.Offset) bool {
+	f := l.followers[l.assigned.Transfer.To]
+	// A member of the ISR has all committed records, even if it has not fetched in this epoch.
+	return end <= l.highWatermark || f != nil && end <= f.marks.counted(l.durability)
+}
+
+// confirmedTransfer returns the pending transfer if the next leader is in isr and has every
+// acknowledged record, and otherwise the zero value.
+func (l *Leader) confirmedTransfer(isr []wire.BrokerID) Transfer {
+	t := l.assigned.Transfer
+	if t.IsPending && slices.Contains(isr, t.To) && (l.nextLeaderHas(l.acksOneEnd) || mutant.TransferBeforeCatchUp.On()) {
+		return t
+	}
+	return Transfer{}
+}
