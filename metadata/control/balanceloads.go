@@ -111,7 +111,8 @@ func (l *loads) forPlan(m *metadata.Image) (brokers []BrokerInPlan, partitions [
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		disk, isReported := l.disks[b.Broker]
 		disk.Arriving, disk.Freeing = arriving[b.Broker], disk.Freeing+leaving[b.Broker]
-		verdict := ConditionsOf(m, b).For(condition.NewReplicas)
+		conditions := ConditionsOf(m, b)
+		verdict := conditions.For(condition.NewReplicas)
 		if verdict == condition.LastResort {
 			// It gives replicas away, and gets none: a lack of inodes or a quota does not show in Free.
 			disk.Arriving = disk.Total
@@ -119,6 +120,7 @@ func (l *loads) forPlan(m *metadata.Image) (brokers []BrokerInPlan, partitions [
 		note := sparing(m, b.Broker)
 		brokers = append(brokers, BrokerInPlan{
 			Broker: b.Broker, Rack: rackOf(b), Usable: isReported && b.Live() && verdict != condition.No && note != emptied, IsDemoted: note == demoted, Disk: disk,
+			IsFull: conditions.Has(condition.OutOfSpace),
 		})
 		return true
 	})

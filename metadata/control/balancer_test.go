@@ -409,3 +409,25 @@ func TestTheBalancerOnlyFreesDisksWhileABrokerIsFull(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAFullBrokerGivesReplicasToAnotherRack(t *testing.T) {
+	for _, c := range []struct {
+		isFull   bool
+		lastRack string
+		want     []wire.BrokerID
+	}{{false, "a", nil}, {true, "a", ids(1, 3)}, {true, "b", ids(1, 4)}} {
+		brokers := []BrokerInPlan{
+			{Broker: 1, Rack: "a", Usable: true},
+			{Broker: 2, Rack: "b", Usable: true, IsFull: c.isFull, Disk: DiskInPlan{Total: 1e9}},
+			{Broker: 3, Rack: "a", Usable: true},
+			{Broker: 4, Rack: c.lastRack, Usable: true},
+		}
+		var got []wire.BrokerID
+		for _, move := range PlanMoves(brokers, []PartitionInPlan{{Topic: "t", Replicas: ids(1, 2), Bytes: 5e8}}, MoveGoals{Room: true}).Moves {
+			got = move.To
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%+v: the partition moves to %v", c, got)
+		}
+	}
+}

@@ -19,7 +19,9 @@ type BrokerInPlan struct {
 	Removed bool
 	// IsDemoted says that the broker becomes the preferred leader of no further partition.
 	IsDemoted bool
-	Disk      DiskInPlan
+	// IsFull says that it takes no records. Its replicas then protect no rack, and may move to any.
+	IsFull bool
+	Disk   DiskInPlan
 }
 
 // PartitionInPlan is a partition with the brokers of its replicas, and the size of one replica.

@@ -159,7 +159,12 @@ func (p *movePlanner) noteStep(q *movingPartition, why string) {
 func (p *movePlanner) mayTake(q *movingPartition, from, to *planBroker) bool {
 	p.examined++
 	return !q.Fixed && !slices.Contains(q.planned, to) && slices.Contains(q.planned, from) && (!to.IsDemoted || q.planned[0] != from) &&
-		(from.rack == to.rack || q.onRack(to.rack, from) <= q.onRack(from.rack, from)) && to.disk.hasRoom(q.Bytes, from.disk)
+		(from.IsFull || q.keepsRacks(from, to)) && to.disk.hasRoom(q.Bytes, from.disk)
+}
+
+// keepsRacks reports whether the replicas are spread over the racks no worse after a move.
+func (q *movingPartition) keepsRacks(from, to *planBroker) bool {
+	return from.rack == to.rack || q.onRack(to.rack, from) <= q.onRack(from.rack, from)
 }
 
 // mayShift reports whether a role may go to another broker for the sake of balance.

@@ -136,6 +136,9 @@ func (p *movePlanner) moveOffDisk(q *movingPartition, d *planDisk, why string) {
 		}
 		var best *planBroker
 		rank := func(b *planBroker) float64 {
+			if !q.keepsRacks(from, b) {
+				return math.Inf(1)
+			}
 			if slices.Contains(q.Left, b.Broker) {
 				return math.MaxFloat64
 			}
