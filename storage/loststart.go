@@ -20,6 +20,8 @@ func (p *opener) checkStartLocked() error {
 		return nil
 	case p.tier != nil, p.kept.Tier.IsSet: // the tier has its own checks
 		return nil
+	case p.kept.MayHaveStaleStart:
+		return ignoreFull(l.saveStartLocked(l.Start()))
 	}
 	reason := fmt.Sprintf("%s: the log began at offset %d, and its files begin at %d", lostStartReason, stored, l.Start())
 	if err := l.suspect.markSuspectLocked(reason); err != nil {

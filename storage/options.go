@@ -186,6 +186,8 @@ type Kept struct {
 	RecoveryPoint wire.Offset
 	// LogStart is the offset below which all records were deleted.
 	LogStart wire.Offset
+	// MayHaveStaleStart means that retention may have deleted segments without storing LogStart.
+	MayHaveStaleStart bool
 	// Noted is the durable offset that [Keeper.Note] was last called with. Records above this
 	// offset may have been durable too. 0: none.
 	Noted wire.Offset

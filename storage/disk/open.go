@@ -326,6 +326,9 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 		OnDirty: func() { d.markDirty(r) }, OnRetention: func() { d.markDirty(r) }, OnAppended: d.countAppended,
 		CheckRoom: d.options.Room.CheckCheckpoint, KeepTierMark: r.keeper.keepTierMark,
 	}
+	// Older versions store the start after retention only with a checkpoint. None of them opens a
+	// directory that has a position.
+	config.Kept.MayHaveStaleStart = listed && !clean && d.manifest.position.Branch.IsZero()
 	if config.Schedule == nil {
 		config.Schedule = d.syncers.schedule
 	}

@@ -1,0 +1,41 @@
+package disk
+
+import (
+	"errors"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// crashWithoutFirstSegment returns a log that was opened after a crash and the removal of its first segment.
+func crashWithoutFirstSegment(t *testing.T, position format.MetadataPosition) *storage.Log {
+	t.Helper()
+	fs := newFS(t)
+	o := options(fs)
+	o.LogOptions = func(Replica) storage.Options { return storage.Options{SegmentBytes: 1024} }
+	d, _ := mustOpen(t, o)
+	d.TrackPosition(func() format.MetadataPosition { return position })
+	if err := d.Add(firstReplica); err != nil {
+		t.Fatal(err)
+	}
+	l := appendTo(t, d, firstReplica, 40)
+	o.FS = fs.Crash(rand.New(rand.NewPCG(1, 1)))
+	if err := errors.Join(d.Close(), o.FS.Remove(storage.SegmentFile(l.Dir(), 0))); err != nil {
+		t.Fatal(err)
+	}
+	d, _ = mustOpen(t, o)
+	t.Cleanup(func() { d.Close() })
+	return d.Log(firstReplica.Key())
+}
+
+// Without a position, the directory may come from a version whose retention did not store the start.
+func TestRetentionOfAKilledOlderVersionIsNoLoss(t *testing.T) {
+	for position, wantSuspect := range map[format.MetadataPosition]bool{{}: false, {Branch: wire.UUID{1}, Index: 1}: true} {
+		if l := crashWithoutFirstSegment(t, position); l.Start() == 0 || (l.Suspect() != "") != wantSuspect {
+			t.Errorf("with the position %v, the log starts at %d, and is suspect for %q", position, l.Start(), l.Suspect())
+		}
+	}
+}
