@@ -38,3 +38,17 @@ func (d Deleter) HasOnlyLostStart() bool { return strings.HasPrefix(d.Log.Suspec
 func (m *suspectMark) hasGraveReason() bool {
 	return m.log.Suspect() != "" && !Deleter{Log: m.log}.HasOnlyLostStart()
 }
+
+// markEmptiedLocked is called before the log is emptied. If it has lacked only its oldest segments, it
+// then lacks its newest records too, and must not lead without an operator.
+func (m *suspectMark) markEmptiedLocked() error {
+	if !(Deleter{Log: m.log}).HasOnlyLostStart() {
+		return nil
+	}
+	before := m.suspicion.Load()
+	err := m.markSuspectLocked("the log was emptied to copy its missing oldest segments, and the copy is incomplete")
+	if err != nil {
+		m.suspicion.Store(before) // the next attempt must write the file again
+	}
+	return err
+}

@@ -181,6 +181,9 @@ func (l *Log) TruncateFullyAndStartAt(offset wire.Offset) error {
 // truncateFullyLocked is TruncateFullyAndStartAt for a caller that holds the locks.
 func (l *Log) truncateFullyLocked(offset wire.Offset, reason DeletionReason) error {
 	start, end := l.Start(), l.End()
+	if err := l.suspect.markEmptiedLocked(); err != nil {
+		return fmt.Errorf("truncate %s fully: %w", l.config.Dir, err)
+	}
 	if err := l.wal.voidWALLocked(); err != nil {
 		return fmt.Errorf("truncate %s fully: %w", l.config.Dir, err)
 	}

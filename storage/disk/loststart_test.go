@@ -39,3 +39,13 @@ func TestRetentionOfAKilledOlderVersionIsNoLoss(t *testing.T) {
 		}
 	}
 }
+
+func TestALogThatIsCopiedAgainLacksMoreThanItsStart(t *testing.T) {
+	l := crashWithoutFirstSegment(t, format.MetadataPosition{Branch: wire.UUID{1}, Index: 1})
+	if err := l.TruncateFullyAndStartAt(0); err != nil {
+		t.Fatal(err)
+	}
+	if l.Suspect() == "" || (storage.Deleter{Log: l}).HasOnlyLostStart() {
+		t.Errorf("the emptied log is suspect for %q, and so could lead without an operator", l.Suspect())
+	}
+}
