@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"math"
 	"strings"
 )
 
@@ -20,7 +21,7 @@ func (p *opener) checkStartLocked() error {
 		return nil
 	case p.tier != nil, p.kept.Tier.IsSet: // the tier has its own checks
 		return nil
-	case p.kept.MayHaveStaleStart:
+	case p.kept.MayHaveStaleStart, p.mayBeginWithGapLocked():
 		return ignoreFull(l.saveStartLocked(l.Start()))
 	}
 	reason := fmt.Sprintf("%s: the log began at offset %d, and its files begin at %d", lostStartReason, stored, l.Start())
@@ -28,6 +29,15 @@ func (p *opener) checkStartLocked() error {
 		return err
 	}
 	return l.saveStartLocked(l.Start())
+}
+
+// mayBeginWithGapLocked reports whether the log may be a compacted copy whose first batches were too far
+// from its start for one segment. Its first file is then named after the first batch.
+func (p *opener) mayBeginWithGapLocked() bool {
+	l := p.log
+	segments := l.currentSegments()
+	isCompacted := l.mu.options.Compaction != nil || l.CleanedTo() > l.mu.savedStart
+	return isCompacted && len(segments) > 0 && segments[0].End()-l.mu.savedStart > math.MaxInt32
 }
 
 // HasOnlyLostStart reports whether the replica is suspect only because its oldest segments are

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"testing"
@@ -47,5 +48,25 @@ func TestALogThatIsCopiedAgainLacksMoreThanItsStart(t *testing.T) {
 	}
 	if l.Suspect() == "" || (storage.Deleter{Log: l}).HasOnlyLostStart() {
 		t.Errorf("the emptied log is suspect for %q, and so could lead without an operator", l.Suspect())
+	}
+}
+
+func TestAWideGapAtTheStartOfACompactedCopyIsNoLoss(t *testing.T) {
+	o := options(newFS(t))
+	o.LogOptions = func(Replica) storage.Options { return storage.Options{Compaction: &storage.Compaction{}} }
+	d, _ := mustOpen(t, o)
+	if err := d.Add(firstReplica); err != nil {
+		t.Fatal(err)
+	}
+	first := oneBatch()
+	binary.BigEndian.PutUint64(first, 3<<30)
+	_, code, err := d.Log(firstReplica.Key()).AppendAsFollower(first)
+	if err := errors.Join(err, d.Close()); err != nil || code != wire.ErrNone {
+		t.Fatal(code, err)
+	}
+	d, report := mustOpen(t, o)
+	defer d.Close()
+	if why := report.Replicas[firstReplica.Key()].Suspect; why != "" {
+		t.Errorf("the log is suspect: %s", why)
 	}
 }
