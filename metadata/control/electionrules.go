@@ -141,7 +141,8 @@ func (e *electionRules) planImmediateChange(t *metadata.Topic, i wire.Partition,
 	c.Unsynced = want.becomesFsync || p.Unsynced && !(isrLargeEnough && want.synced)
 	e.electLeader(p, want, minInSync, c)
 	c.BumpLeaderEpoch = c.Leader != p.Leader || len(without(p.Replicas, c.Replicas)) > 0 || c.TierWait == metadata.TierWaitEnds
-	c.BumpLeaderEpoch = c.BumpLeaderEpoch || e.strandsConsumers(t.Name, p, c.ISR)
+	// In a new epoch, the leader lists no offsets until the high watermark has moved to its log end.
+	c.BumpLeaderEpoch = c.BumpLeaderEpoch || isrLargeEnough && e.strandsConsumers(t.Name, p, c.ISR)
 	// With want.becomesFsync, the partition epoch must rise even if nothing else changes. The
 	// partition leader may have sent a request, before this change, which says that all records are
 	// synced. The controller must refuse this request, and does so because the request has the old

@@ -1,0 +1,24 @@
+package control
+
+import (
+	"testing"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+func TestALostFollowerRaisesTheEpochOnlyWhileTheWatermarkCanMove(t *testing.T) {
+	for minimum, wantRaised := range map[string]bool{"1": true, "2": false} {
+		s := newStateWithTopic(t, 2, &metadata.PartitionRecord{Replicas: ids(1, 2), ISR: ids(1, 2), Leader: 1})
+		s.commit(
+			&metadata.ConfigRecord{Resource: allBrokers, Name: "replica.selector.class", Value: new(config.RackAwareSelector)},
+			&metadata.ConfigRecord{Resource: metadata.Resource{Type: metadata.ResourceTopic, Name: "t"}, Name: "min.insync.replicas", Value: &minimum},
+		)
+		s.image().Broker(2).Rack = new("b")
+		before := s.partition().LeaderEpoch
+		s.commit(Fence(s.image(), 2, false)...)
+		if p := s.partition(); (p.LeaderEpoch > before) != wantRaised {
+			t.Errorf("with the minimum %s, the partition is %+v; want a higher leader epoch: %t", minimum, p, wantRaised)
+		}
+	}
+}
