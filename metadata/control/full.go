@@ -58,8 +58,13 @@ func NoteFullDisks(m *metadata.Image, all AllVitals) (records []metadata.Record)
 		return records
 	}
 	// An old note counts too, since another broker may have got room, or may have caught up.
-	elections := e.planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
-		return unchanged(p), isFull(p.Leader)
+	elections := e.planChanges(func(t *metadata.Topic, i wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+		if !isFull(p.Leader) {
+			return target{}, false
+		}
+		// Without a better leader, a change could only resume a postponed reassignment too early.
+		priority := e.priorityIn(t.ID, i)
+		return unchanged(p), priority(priority.best(p.ISR)) > priority(p.Leader)
 	})
 	return append(records, elections...)
 }

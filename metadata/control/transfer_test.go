@@ -105,3 +105,21 @@ func TestAShutdownWaitsOnlyForAnInSyncReplica(t *testing.T) {
 	s.commit(BeginShutdown(s.image(), 3)...)
 	s.wantLeader("without a live follower", 1, metadata.LeaderTransfer{})
 }
+
+func TestAShutdownGetsTheWholeTimeForItsTransfer(t *testing.T) {
+	s := newStateWithTopic(t, 3, &metadata.PartitionRecord{Replicas: ids(2, 1, 3), ISR: ids(1, 2, 3), Leader: 1}, newlyFounded()...)
+	var watch TransferWatch
+	s.commit(recordsOf(ElectPreferred(s.image(), nil))...)
+	watch.Plan(time.Unix(0, 0), s.image())
+	s.commit(BeginShutdown(s.image(), 1)...)
+	s.commit(watch.Plan(time.Unix(0, int64(TransferTimeout)), s.image())...)
+	s.wantLeader("at the timeout of the election", 1, metadata.TransferTo(2))
+}
+
+func TestFullDisksResumeNoPostponedTransfer(t *testing.T) {
+	p := partitionWithISR(1, 2, 3)
+	p.Removing = ids(1)
+	s := newStateWithTopic(t, 3, p, newlyFounded()...)
+	s.commit(NoteFullDisks(s.image(), AllVitals{1: {Fullness: Full}, 2: {Fullness: Full}, 3: {Fullness: Full}})...)
+	s.wantLeader("when all are full", 1, metadata.LeaderTransfer{})
+}

@@ -32,7 +32,8 @@ func leadershipOf(t *metadata.Topic, i int) leadership {
 // has no clock. Each term of a controller begins with the zero value, and so gives every transfer
 // the whole timeout.
 type TransferWatch struct {
-	index        wire.Index // of the last observed image
+	isUrgent     map[leadership]bool // the leader of a pending transfer shuts down or is demoted
+	index        wire.Index          // of the last observed image
 	pendingSince map[leadership]time.Time
 	postponedAt  map[leadership]time.Time
 	moving       []leadership // of reassignments that have copied everything, and still need a transfer
@@ -82,9 +83,13 @@ func (w *TransferWatch) observe(now time.Time, m *metadata.Image) {
 		}
 		return true
 	})
+	next.isUrgent = map[leadership]bool{}
 	for _, l := range next.pending {
+		t, p := partitionOf(m, l.Partition)
+		next.isUrgent[l] = w.isUrgent[l] || !e.live(p.Leader) || e.priorityIn(t.ID, l.Partition.Partition).isDemoted(p.Leader)
 		since, ok := w.pendingSince[l]
-		if !ok {
+		// An urgent transfer loses records at its timeout, so it does not inherit the time of an election.
+		if !ok || next.isUrgent[l] != w.isUrgent[l] {
 			since = now
 		}
 		next.pendingSince[l] = since
