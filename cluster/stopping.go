@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -72,12 +73,24 @@ func (n *Node) handOver(ctx context.Context, quorumFirst bool) {
 	if deadline, _ := bounded.Deadline(); failure == "" && n.metadata.Image().Level() >= metadata.LevelOfRecalls {
 		agent.AllowRecall(time.Until(deadline) / 5 * 2) // the rest is for the leaderships
 	}
-	if err := agent.Shutdown(bounded, failure); err != nil {
+	hasAcksOne := failure == "" && n.hasAcksOneToTransfer()
+	if err := agent.Shutdown(bounded, failure, hasAcksOne); err != nil && hasAcksOne {
+		n.log.Warn("could not transfer all leaderships; the broker stops anyway, and records with acks=1 may be lost", "error", err)
+	} else if err != nil {
 		n.log.Info("the controller could not move all leaderships off this broker, which stops anyway", "error", err)
 	}
 	if !quorumFirst {
 		n.transferQuorum()
 	}
+}
+
+// hasAcksOneToTransfer reports whether a stop without leader transfers could lose acknowledged records.
+func (n *Node) hasAcksOneToTransfer() bool {
+	partitions := n.partitions.opened()
+	if partitions == nil || n.metadata.Image().Level() < metadata.LevelOfLeaderTransfers {
+		return false
+	}
+	return slices.ContainsFunc(partitions.All(), (*replica.Partition).GainsByTransfer)
 }
 
 // transferQuorum hands the leadership of the quorum over to another voter, if this node is the

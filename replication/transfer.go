@@ -44,3 +44,8 @@ func (l *Leader) confirmedTransfer(isr []wire.BrokerID) Transfer {
 	}
 	return Transfer{}
 }
+
+// GainsByTransfer reports whether this leader has producers with acks=1, and a successor in sync.
+func (l *Leader) GainsByTransfer() bool {
+	return l.acksOneEnd > l.epochStart && len(l.assigned.InSync) > 1
+}

@@ -212,10 +212,18 @@ func (a *Agent) AwaitUnfencing(ctx context.Context) (index wire.Index, err error
 // answer. The broker must not wait forever, since the quorum may be lost for good.
 const maxControllerSilence = 1500 * time.Millisecond
 
+// maxElectionSilence replaces maxControllerSilence if records with acks=1 are at stake. It outlasts
+// the election of another controller.
+const maxElectionSilence = 5 * time.Second
+
 // Shutdown requests from the controller that it moves leadership off this broker, and waits until
 // that is done. It returns an error if ctx ends, or if the controller does not answer for
 // maxControllerSilence. The parameter failure is that of [HeartbeatRequest].
-func (a *Agent) Shutdown(ctx context.Context, failure string) error {
+func (a *Agent) Shutdown(ctx context.Context, failure string, hasAcksOne bool) error {
+	maxSilence := maxControllerSilence
+	if hasAcksOne {
+		maxSilence = maxElectionSilence
+	}
 	a.mu.Lock()
 	a.mu.wantsShutdown, a.mu.failure = true, failure
 	a.mu.Unlock()
@@ -225,7 +233,7 @@ func (a *Agent) Shutdown(ctx context.Context, failure string) error {
 	defer cancel(nil)
 	go func() {
 		for ctx.Err() == nil {
-			remaining := time.Duration(a.lastResponseAt.Load()) + maxControllerSilence - time.Since(a.start)
+			remaining := time.Duration(a.lastResponseAt.Load()) + maxSilence - time.Since(a.start)
 			if remaining <= 0 {
 				cancel(errors.New("the controller does not answer"))
 				return

@@ -251,6 +251,15 @@ func TestALeaderTransferIsBounded(t *testing.T) {
 			r.wantLogged("could not move all leaderships", 0)
 			r.leader.start(asMember)
 		},
+		"a shutdown outlasts the election of a controller": func(r *transferRun) {
+			defer r.disconnect(r.nodes[:1])()
+			time.AfterFunc(time.Second, r.disconnect(r.nodes[2:]))
+			r.leader.stop()
+			if p := r.partition(); p.Leader != 3 {
+				r.addFailure("the leader has stopped with %+v, want that broker 3 leads", p)
+			}
+			r.leader.start(asMember)
+		},
 		"a silent next leader is replaced": func(r *transferRun) {
 			defer r.disconnect(r.nodes[2:])()
 			r.pause(100 * time.Millisecond)

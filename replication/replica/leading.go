@@ -182,3 +182,10 @@ func (p *Partition) ProposedISR() []wire.BrokerID {
 	}
 	return p.mu.leader.ProposedISR()
 }
+
+// GainsByTransfer is [replication.Leader.GainsByTransfer], or false if this broker does not lead.
+func (p *Partition) GainsByTransfer() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.leader != nil && p.mu.leader.GainsByTransfer()
+}
