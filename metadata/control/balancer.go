@@ -102,7 +102,7 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 		case condition.No: // its load is not what it will be
 			b.obstacle, isUnsteady = describeDegraded(x.Broker, set), true
 		case condition.LastResort:
-			b.restriction = describeDegraded(x.Broker, set)
+			b.restriction = fmt.Sprintf("broker %d has a full disk, so only moves that free a disk begin", x.Broker)
 		}
 		return true
 	})

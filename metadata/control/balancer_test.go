@@ -402,6 +402,9 @@ func TestTheBalancerOnlyFreesDisksWhileABrokerIsFull(t *testing.T) {
 		if n := b.run(5*time.Minute, false); (n > 0) != wantsMoves {
 			t.Errorf("with %d bytes free, %d moves began; want moves: %t", free, n, wantsMoves)
 		}
+		if !wantsMoves {
+			b.wantStatus(BalancerWaiting, "broker 3 has a full disk")
+		}
 		for _, move := range b.begun {
 			if !sameMembers(move.To, ids(1, 2, 4)) {
 				t.Errorf("a partition moves to %v, want only moves from broker 3 to 4", move.To)
