@@ -44,6 +44,8 @@ The metadata gives each broker a set of conditions, which is empty for a healthy
 "as a last resort". Of several conditions the strictest counts, and among last resorts the upper rows are preferred.
 No cell lets a replica lead that may lack acknowledged records.
 
+The [metric](metrics.md) kraftgo_broker_condition has the conditions of all brokers. A node that is cut off reports old ones.
+
 | condition |`
 	for _, role := range roles {
 		page += " " + role.name + " |"
