@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"slices"
-	"sync"
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/format"
@@ -278,14 +277,13 @@ func (d *Disk) consumeMarkers(isNew, hadFault bool) (clean, lossy bool, err erro
 // openAll opens all logs of the manifest, several at a time.
 func (d *Disk) openAll(clean bool) (map[wire.TopicIDPartition]storage.OpenReport, error) {
 	found := make(map[wire.TopicIDPartition]storage.OpenReport, len(d.manifest.entries))
-	var mu sync.Mutex
 	err := inParallel(d.options.Openers, d.manifest.entriesBySlot(), func(e *entry) error {
 		r, recovery, err := d.openReplica(e, clean, true)
 		if err != nil {
 			return err
 		}
-		mu.Lock()
-		defer mu.Unlock()
+		d.mu.Lock() // a log that stores its start while it opens reads the map
+		defer d.mu.Unlock()
 		found[e.Key()] = recovery
 		d.mu.replicas[e.Key()] = r
 		return nil
