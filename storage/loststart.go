@@ -25,10 +25,9 @@ func (p *opener) checkStartLocked() error {
 		return ignoreFull(l.saveStartLocked(l.Start()))
 	}
 	reason := fmt.Sprintf("%s: the log began at offset %d, and its files begin at %d", lostStartReason, stored, l.Start())
-	if err := l.suspect.markSuspectLocked(reason); err != nil {
-		return err
-	}
-	return l.saveStartLocked(l.Start())
+	// Only the next checkpoint stores the new start. The keeper may defer the syncs of Open, so a power
+	// loss could otherwise keep that start and lose the mark.
+	return l.suspect.markSuspectLocked(reason)
 }
 
 // mayBeginWithGapLocked reports whether the log may be a compacted copy whose first batches were too far
