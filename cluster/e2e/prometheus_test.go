@@ -248,7 +248,7 @@ var alertFaults = map[string]alertFault{
 	"KraftgoProtectionLost":            {`(?m)^(kraftgo_protection_lost) 0`, "$1 1", "127.0.0.1:", nil},
 	"KraftgoNoteUnreadable":            {`(?m)^(kraftgo_metadata_unreadable_notes) 0`, "$1 1", "1 notes", nil},
 	"KraftgoFilesUsedUp":               {`(?m)^(kraftgo_file_descriptors_exhausted) 0`, "$1 1", "127.0.0.1:", nil},
-	"KraftgoShareContentWithheld":      {`(?m)^(kraftgo_share_content_withheld{.*}) 0`, "$1 1", "topic orders", nil},
+	"KraftgoShareContentWithheld":      {`$`, `kraftgo_share_content_withheld{group="blind",topic="orders"} 1` + "\n", "topic orders", nil},
 	"KraftgoBackupDamaged":             {`(?m)^(kraftgo_backup_damaged) 0`, "$1 1", "lost objects", nil},
 	"KraftgoTierGivenUp":               {`(?m)^(kraftgo_tier_given_up_partitions) 0`, "$1 1", "1 partitions", nil},
 	"KraftgoVersionsDiffer":            {`$`, `kraftgo_build_info{version="0.0",commit="0"} 1` + "\n", "2 versions", nil},
