@@ -325,3 +325,43 @@ func TestCreateFileStopsAfterClose(t *testing.T) {
 		t.Errorf("files left after Close: %q, %v; want none", left, err)
 	}
 }
+
+// A power cut can leave the first group of a reused file half written, between the groups of its
+// earlier use. Replay must not read those: it would find entries without the void that follows them.
+func TestATornGroupInAReusedFileRevivesNoEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs, g := testFS(t), &gate{}
+		o := testOptions(vfs.Inject(fs, g.fault))
+		o.MayGrow = func(int64) bool { return false }
+		o.MinFileBytes = 32 << 10
+		l := New(o)
+		defer l.Close()
+		addFile(t, l)
+		addFile(t, l)
+		a := mustClient(t, l, partition0, newDurableWaiter())
+		b, err := l.Client(partition1, func(wire.Offset, uint64) {}, func() error { return nil })
+		mustAdd(t, a, 0, 0, "cut off", 1, 0)
+		synctest.Wait()
+		if err := errors.Join(err, a.Void()); err != nil {
+			t.Fatal(err)
+		}
+		for range 16 { // fills both files
+			b.Add(0, 0, []byte("x"), 1, 0)
+			synctest.Wait()
+		}
+		b.Synced(b.Added())
+		l.syncClients()
+
+		g.block(vfs.OpSync)
+		defer close(g.results)
+		mustAdd(t, b, 0, 0, blockOfText+blockOfText, 2, 0)
+		<-g.entered
+		for seed := range uint64(100) {
+			for _, e := range replayed(t, fs.Crash(rand.New(rand.NewPCG(seed, 0)))) {
+				if strings.HasPrefix(e, "0:") {
+					t.Fatalf("seed %d: Replay returned %q, which a void has cancelled", seed, e)
+				}
+			}
+		}
+	})
+}

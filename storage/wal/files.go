@@ -203,16 +203,16 @@ func (l *Log) createVoidFile() error {
 	return l.createFile(size, false)
 }
 
-// createFile creates a file of `size` bytes, and writes all its blocks. If background is set, no
-// goroutine waits for the file, so createFile pauses between its writes and leaves the disk to
-// others. If the sync fails for another reason than a full disk, createFile closes the write-ahead
-// log, since the failed sync may also have lost other data.
+// createFile creates a file of `size` bytes and a block for a trailer, and writes all its blocks.
+// If background is set, no goroutine waits for the file, so createFile pauses between its writes and
+// leaves the disk to others. If the sync fails for another reason than a full disk, createFile closes
+// the write-ahead log, since the failed sync may also have lost other data.
 func (l *Log) createFile(size int64, background bool) error {
 	l.mu.Lock()
 	l.mu.filesMade++
 	name := l.options.Dir + "/" + fileNamePrefix + strconv.Itoa(l.mu.filesMade)
 	l.mu.Unlock()
-	f, fatal, err := createZeroed(l.options.FS, name, size, func(written int64, took time.Duration) error {
+	f, fatal, err := createZeroed(l.options.FS, name, size+blockSize, func(written int64, took time.Duration) error {
 		if background && !l.mustNotPause(written, size) {
 			time.Sleep(min(zeroPauseFactor*took, maxZeroPause))
 		}

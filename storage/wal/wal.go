@@ -62,7 +62,7 @@ func (o Options) withDefaults() Options {
 	o.DirectoryID = cmp.Or(o.DirectoryID, o.Directory)
 	o.MaxBytes = max(cmp.Or(o.MaxBytes, o.Limit, 256<<20), 64<<10)
 	o.MinFileBytes = min(cmp.Or(o.MinFileBytes, o.Smallest, 4<<20), o.MaxBytes/2) &^ (blockSize - 1)
-	o.MaxFileBytes = max(min(cmp.Or(o.MaxFileBytes, o.Largest, 32<<20), o.MaxBytes/2, maxFileSize)&^(blockSize-1), o.MinFileBytes)
+	o.MaxFileBytes = max(min(cmp.Or(o.MaxFileBytes, o.Largest, 32<<20), o.MaxBytes/2, maxFileSize-blockSize)&^(blockSize-1), o.MinFileBytes)
 	o.MaxClients = cmp.Or(o.MaxClients, o.Clients, 4096)
 	return o
 }
@@ -110,7 +110,7 @@ type file struct {
 	// vfs.WriteSync by mistake. It would then be written and synced with two system calls in place
 	// of one.
 	disk vfs.File
-	size int64
+	size int64 // without the last block, which is kept for a trailer (beginFileLocked)
 	// used is the number of bytes of the groups that were written, or are being written.
 	used int64
 	// number is 1 for the first file that the log began to fill, 2 for the second one, and so on. A

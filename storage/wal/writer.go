@@ -59,12 +59,22 @@ func (l *Log) writeGroupLocked() {
 	}
 	g := l.mu.staging
 	l.mu.staging, l.mu.lastEntries = l.takeGroupLocked(), g.entries
-	f, h := l.placeLocked(g)
+	var err error
+	var trailer place
+	if !l.fitsLastFileLocked(g) {
+		trailer = l.beginFileLocked(g)
+	}
+	p := l.placeLocked(g)
 	l.mu.Unlock()
-	err := g.write(f, h, l.options.DirectoryID)
+	if trailer.file != nil {
+		err = trailer.write(vfs.AlignedBytes(blockSize), l.options.DirectoryID)
+	}
+	if err == nil {
+		err = p.write(g.buf, l.options.DirectoryID)
+	}
 	l.mu.Lock()
 	l.mu.writing = false
-	l.finishWriteLocked(g, h, err)
+	l.finishWriteLocked(g, p.header, err)
 	l.wakeWriterLocked()
 	l.mu.Unlock()
 	l.notify(g, err)
@@ -100,37 +110,57 @@ func (l *Log) finishWriteLocked(g *group, h format.WALHeader, err error) {
 	}
 }
 
-// placeLocked assigns a group its place in a file, and returns the file and the group's header. It
-// begins the next file if the current one has no room.
-func (l *Log) placeLocked(g *group) (*file, format.WALHeader) {
-	size := int64(roundUp(g.used))
-	if i := len(l.mu.files) - 1; i < 0 || l.mu.files[i].used+size > l.mu.files[i].size {
-		next := l.freeFileLocked(g.used) // fitsLocked has made sure that there is one
-		f := l.mu.free[next]
-		l.mu.free = slices.Delete(l.mu.free, next, next+1)
-		l.mu.filesBegun++
-		f.number, f.used, f.groups, f.adds = l.mu.filesBegun, 0, 0, map[*Client]uint64{}
-		l.mu.files = append(l.mu.files, f)
-		l.reclaimLocked()
-		l.requestFileLocked()
+// place says where a group is written, and with which header.
+type place struct {
+	file     *file
+	position int64
+	header   format.WALHeader
+}
+
+func (l *Log) fitsLastFileLocked(g *group) bool {
+	i := len(l.mu.files) - 1
+	return i >= 0 && l.mu.files[i].used+int64(roundUp(g.used)) <= l.mu.files[i].size
+}
+
+// beginFileLocked makes a free file with room for g the last one.
+//
+// If no durable group says yet that Replay can skip this file, it must not be overwritten: after a
+// torn write, Replay would read its old entries without the voids behind them. beginFileLocked then
+// returns the place of a trailer, an empty group that says so. The caller writes the trailer first.
+func (l *Log) beginFileLocked(g *group) (trailer place) {
+	next := l.freeFileLocked(g.used) // fitsLocked has made sure that there is one
+	f := l.mu.free[next]
+	if f.number >= max(l.mu.lowestFile, 1) {
+		trailer = l.placeLocked(&group{used: headerSize})
 	}
+	l.mu.free = slices.Delete(l.mu.free, next, next+1)
+	l.mu.filesBegun++
+	f.number, f.used, f.groups, f.adds = l.mu.filesBegun, 0, 0, map[*Client]uint64{}
+	l.mu.files = append(l.mu.files, f)
+	l.reclaimLocked()
+	l.requestFileLocked()
+	return trailer
+}
+
+// placeLocked assigns a group its place in the last file.
+func (l *Log) placeLocked(g *group) place {
 	f := l.mu.files[len(l.mu.files)-1]
-	h := format.WALHeader{Length: g.used, Entries: g.entries, File: f.number, Index: f.groups, LowestFile: l.mu.files[0].number}
+	p := place{f, f.used, format.WALHeader{Length: g.used, Entries: g.entries, File: f.number, Index: f.groups, LowestFile: l.mu.files[0].number}}
 	for i := range g.lastAdds {
 		c := g.lastAdds[i].client
 		f.adds[c], c.lastFile = c.added, f.number
 	}
 	f.groups++
-	f.used += size
-	return f, h
+	f.used += int64(roundUp(g.used))
+	return p
 }
 
-// write writes a group to the place in f that placeLocked has assigned, and makes it durable.
-func (g *group) write(f *file, h format.WALHeader, directoryID wire.UUID) error {
-	size := roundUp(g.used)
-	clear(g.buf[g.used:size])
-	h.Seal(g.buf, directoryID)
-	if err := vfs.WriteSync(f.disk, g.buf[:size], f.used-int64(size)); err != nil {
+// write writes the group whose entries are in buf, and makes it durable.
+func (p *place) write(buf []byte, directoryID wire.UUID) error {
+	buf = buf[:roundUp(p.header.Length)]
+	clear(buf[p.header.Length:])
+	p.header.Seal(buf, directoryID)
+	if err := vfs.WriteSync(p.file.disk, buf, p.position); err != nil {
 		return fmt.Errorf("write-ahead log: %w", err)
 	}
 	return nil
