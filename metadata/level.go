@@ -232,6 +232,9 @@ const LevelOfLineage int16 = 6
 // LevelOfComparedStarts is the lowest level at which brokers report whether the start of a replica comes from a trim.
 const LevelOfComparedStarts int16 = 6
 
+// LevelOfOverlappingWrites is the lowest level at which a write-ahead log has several writes in flight.
+const LevelOfOverlappingWrites int16 = 6
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.

@@ -187,6 +187,7 @@ var beginsAtLevel = map[int16][]string{
 		"a notice in the health, also after a mirror is deleted, while only an override protects a migrated topic",
 		"elections that keep trimmed records deleted when a node returns from a stale snapshot",
 		"planned leader changes that lose no record with acks=1",
+		"overlapping writes of the write-ahead log, which shorten the wait on network disks",
 	},
 }
 

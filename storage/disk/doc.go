@@ -25,8 +25,8 @@
 //
 // Any goroutine may call any exported function. Logs are synced by at most Options.Syncers
 // goroutines, which are started when there is work. One goroutine writes checkpoints, applies
-// retention and removes files. One frees the space of removed segments in small portions. One or
-// two write the write-ahead log. All these goroutines block, or do not run, until there is work. In
+// retention and removes files. One frees the space of removed segments in small portions. A
+// few write the write-ahead log. All these goroutines block, or do not run, until there is work. In
 // a directory to which nothing is written, only retention, the removal of files and the check for
 // damage ([Disk.SetScrubber]) cause work.
 //

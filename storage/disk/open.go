@@ -150,7 +150,7 @@ func (d *Disk) open() (r Report, err error) {
 		}
 		d.wal = wal.New(wal.Options{
 			SyncLogs: syncLogs, FS: fsys, Dir: dir, DirectoryID: d.uuid, MaxBytes: d.options.WALBytes, MinFileBytes: d.options.WALFileBytes, MaxFileBytes: 8 * d.options.WALFileBytes, OnFault: d.markFailed,
-			MaxClients: d.options.OpenFiles, MayGrow: d.mayGrowWAL,
+			MaxClients: d.options.OpenFiles, MayGrow: d.mayGrowWAL, MayOverlap: d.options.WALMayOverlap,
 		})
 	}
 	open := func() (err error) {

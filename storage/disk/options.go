@@ -82,6 +82,7 @@ type Options struct {
 	// write-ahead log, and each log syncs its own files after appends.
 	WALBytes           int64
 	WALFileBytes       int64         // size of the first file, for tests; 0: see [wal.Options]
+	WALMayOverlap      func() bool   // see [wal.Options.MayOverlap]
 	CheckpointInterval time.Duration // between checkpoints of changed logs; default 1 minute
 	// CheckpointBytes is how many bytes may be appended to all logs together before the next
 	// checkpoint begins, even if CheckpointInterval has not passed. Recovery reads what was written

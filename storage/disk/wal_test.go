@@ -108,8 +108,9 @@ func (m *walMachine) options(fs vfs.FS) Options {
 			}
 			return storage.Options{}
 		},
-		OnDurable: func(wire.TopicIDPartition, wire.Offset) { m.mu.Lock(); m.moved.Broadcast(); m.mu.Unlock() },
-		OnOffline: func(err error) { m.mu.Lock(); m.offline = err; m.moved.Broadcast(); m.mu.Unlock() },
+		WALMayOverlap: func() bool { return true },
+		OnDurable:     func(wire.TopicIDPartition, wire.Offset) { m.mu.Lock(); m.moved.Broadcast(); m.mu.Unlock() },
+		OnOffline:     func(err error) { m.mu.Lock(); m.offline = err; m.moved.Broadcast(); m.mu.Unlock() },
 	}
 }
 

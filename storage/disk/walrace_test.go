@@ -87,7 +87,13 @@ func (w *logWriter) work(t *testing.T, l *storage.Log, random *rand.Rand, lastNu
 func TestWALUnderConcurrentWork(t *testing.T) {
 	for round := range uint64(12) {
 		m := newFS(t)
-		o := walOptions(m)
+		o := walOptions(vfs.Inject(m, func(op vfs.Op, name string) error {
+			if op == vfs.OpSync && isWAL(name) {
+				runtime.Gosched() // lets later writes overtake this one
+			}
+			return nil
+		}))
+		o.WALMayOverlap = func() bool { return round%4 > 0 }
 		o.LogOptions = func(Replica) storage.Options { return storage.Options{SegmentBytes: 100_000} }
 		d, _ := mustOpen(t, o)
 		var lastNumber atomic.Int64

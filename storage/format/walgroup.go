@@ -27,6 +27,12 @@ type WALHeader struct {
 	// LowestFile is the lowest number of a file that a replay must read. All bytes in files with
 	// lower numbers were synced in the logs' own files.
 	LowestFile uint64
+	// InFlight is the number of groups right before this one that were not known to be durable when
+	// its write began. All groups before those were durable.
+	InFlight uint32
+	// PreviousGroups is, in the first group of a file, the number of groups in the file before it.
+	// All of them were durable. 0: unknown.
+	PreviousGroups uint32
 }
 
 // Seal writes the header into a group whose entries are complete.
@@ -39,7 +45,8 @@ func (h *WALHeader) Seal(b []byte, directory wire.UUID) {
 	be.PutUint64(b[24:], h.Index)
 	be.PutUint64(b[32:], h.LowestFile)
 	copy(b[40:56], directory[:])
-	clear(b[56:WALHeaderSize])
+	be.PutUint32(b[56:], h.InFlight)
+	be.PutUint32(b[60:], h.PreviousGroups)
 	be.PutUint32(b[4:], crc32.Checksum(b[WALCoveredAt:h.Length], castagnoli))
 }
 
@@ -50,6 +57,6 @@ func ParseWALHeader(b []byte) (h WALHeader, directory wire.UUID, checksum uint32
 	if len(b) < WALHeaderSize || be.Uint32(b) != walMagic {
 		return h, directory, 0, false
 	}
-	h = WALHeader{int(be.Uint32(b[8:])), int(be.Uint32(b[12:])), be.Uint64(b[16:]), be.Uint64(b[24:]), be.Uint64(b[32:])}
+	h = WALHeader{int(be.Uint32(b[8:])), int(be.Uint32(b[12:])), be.Uint64(b[16:]), be.Uint64(b[24:]), be.Uint64(b[32:]), be.Uint32(b[56:]), be.Uint32(b[60:])}
 	return h, wire.UUID(b[40:56]), be.Uint32(b[4:]), h.Length >= WALHeaderSize
 }

@@ -196,19 +196,19 @@ func threeGroups(t *testing.T) (fsys *vfs.Mem, name string, second byteRange) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
 		fsys, _ := uniformLog(t, 15, false)
-		d, err := openDirectory(fsys, "/d")
-		if err != nil {
-			t.Fatal(err)
-		}
 		name := "/d/" + format.WALPrefix + "1"
-		r, err := openReader(fsys, name, nil)
+		b, err := vfs.ReadFile(fsys, name, 1<<20)
 		if err != nil {
 			t.Fatal(err)
 		}
-		first, _ := r.walGroupAt(0, d.uuid)
-		second, hasSecond := r.walGroupAt(first.end, d.uuid)
-		if _, hasThird := r.walGroupAt(second.end, d.uuid); hasSecond && hasThird {
-			return fsys, name, byteRange{first.end, second.end}
+		var starts []int64
+		for at := 0; at < len(b); at += format.WALBlockSize {
+			if _, _, _, ok := format.ParseWALHeader(b[at:]); ok {
+				starts = append(starts, int64(at))
+			}
+		}
+		if len(starts) >= 3 {
+			return fsys, name, byteRange{starts[1], starts[2]}
 		}
 	}
 	t.Fatal("after 30 s no write-ahead log had three groups, want one")

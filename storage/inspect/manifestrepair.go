@@ -99,8 +99,9 @@ func (r *Repair) uuidInWAL() wire.UUID {
 		if err != nil {
 			continue
 		}
-		_, id, _, _ := format.ParseWALHeader(f.read(0, format.WALHeaderSize))
-		_, isValid := f.walGroupAt(0, id)
+		h, id, checksum, hasHeader := format.ParseWALHeader(f.read(0, format.WALHeaderSize))
+		end := int64(h.Length)
+		isValid := hasHeader && end <= f.size && f.checksum(castagnoli, format.WALCoveredAt, end) == checksum
 		f.close()
 		if isValid {
 			return id

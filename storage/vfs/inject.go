@@ -143,6 +143,13 @@ func (f *injectFile) Sync() error {
 	return f.File.Sync()
 }
 
+func (f *injectFile) syncSpan(s span) error {
+	if err := f.fault(OpSync, f.name); err != nil {
+		return pathError("sync", f.name, err)
+	}
+	return syncSpan(f.File, s)
+}
+
 func (f *injectFile) dropCache() { DropCache(f.File) }
 
 func (f *injectFile) Truncate(size int64) error {

@@ -497,6 +497,27 @@ func (f *memFile) Sync() error {
 	return nil
 }
 
+// syncSpan leaves other writes unsynced, as RWF_DSYNC does. So a power cut can keep a later write,
+// and tear an earlier one.
+func (f *memFile) syncSpan(s span) error {
+	n := f.n
+	n.mu.Lock()
+	if len(n.mu.synced) != len(n.mu.data) || s.to > int64(len(n.mu.data)) {
+		n.mu.Unlock()
+		return f.Sync() // the length must become durable too
+	}
+	defer n.mu.Unlock()
+	var rest []span
+	for _, d := range n.mu.dirty {
+		if from, to := max(d.from, s.from), min(d.to, s.to); from < to {
+			copy(n.mu.synced[from:], n.mu.data[from:to])
+		}
+		rest = append(rest, span{d.from, min(d.to, s.from)}, span{max(d.from, s.to), d.to})
+	}
+	n.mu.dirty = slices.DeleteFunc(rest, func(d span) bool { return d.from >= d.to })
+	return nil
+}
+
 // LoseWrites simulates that the disk lost all data that was written and not synced. Reads still
 // return it, and no later Sync writes it.
 func (m *Mem) LoseWrites() {

@@ -93,16 +93,23 @@ func Descriptor(f File) (int, bool) {
 }
 
 // WriteSync writes b at the position `at`, and makes it durable. It uses a single system call where
-// the kernel has one for that.
+// the kernel has one for that. Other writes to the file need not be durable afterwards.
 func WriteSync(f File, b []byte, at int64) error {
 	if w, ok := f.(interface{ writeSync([]byte, int64) error }); ok {
 		return w.writeSync(b, at)
 	}
-	_, err := f.WriteAt(b, at)
-	if err == nil {
-		err = f.Sync()
+	if _, err := f.WriteAt(b, at); err != nil {
+		return err
 	}
-	return err
+	return syncSpan(f, span{at, at + int64(len(b))})
+}
+
+// syncSpan makes a part of a file durable, or all of it.
+func syncSpan(f File, s span) error {
+	if m, ok := f.(interface{ syncSpan(span) error }); ok {
+		return m.syncSpan(s)
+	}
+	return f.Sync()
 }
 
 // DirectBlockBytes is the unit of reads and writes past the page cache.

@@ -72,13 +72,13 @@ func (c *Client) Stage(base wire.Offset, position int64, bytes []byte, end wire.
 }
 
 // Write writes the staged bytes of all logs. If inline is set, the calling goroutine writes them.
-// But if another goroutine is writing at that time, that one writes them next, and Write returns at
+// But if no further write may begin at that time, a writer takes them later, and Write returns at
 // once. If inline is not set, Write wakes a writer, and returns at once.
 func (c *Client) Write(inline bool) {
 	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !inline || l.mu.writing || l.mu.closed || l.mu.staging.used == 0 {
+	if !inline || !l.mayWriteLocked() {
 		l.wakeWriterLocked()
 		return
 	}

@@ -45,6 +45,9 @@
 // waiting in Void, because that other goroutine writes the void. But the function must not wait for
 // Close of the write-ahead log, because Close waits until the durable functions have returned.
 //
+// Up to three groups are in flight ([Options.MayOverlap]). They become durable in their order,
+// whichever the disk completes first.
+//
 // Files are filled one after the other. A file is reused when all bytes that it has are also synced
 // in the logs' own files. FORMAT.md of package storage describes the files.
 package wal

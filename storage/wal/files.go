@@ -212,7 +212,7 @@ func (l *Log) createFile(size int64, background bool) error {
 	l.mu.filesMade++
 	name := l.options.Dir + "/" + fileNamePrefix + strconv.Itoa(l.mu.filesMade)
 	l.mu.Unlock()
-	f, fatal, err := createZeroed(l.options.FS, name, size+blockSize, func(written int64, took time.Duration) error {
+	first, fatal, err := createZeroed(l.options.FS, name, size+blockSize, func(written int64, took time.Duration) error {
 		if background && !l.mustNotPause(written, size) {
 			time.Sleep(min(zeroPauseFactor*took, maxZeroPause))
 		}
@@ -223,13 +223,16 @@ func (l *Log) createFile(size int64, background bool) error {
 		}
 		return nil
 	})
+	f := handles{first}
+	for i := 1; i < len(f) && err == nil; i++ {
+		f[i], err = l.options.FS.OpenDirect(name)
+	}
 	if err == nil {
-		if err = l.options.FS.SyncDir(l.options.Dir); err != nil {
-			fatal = true
-			f.Close()
-		}
+		err = l.options.FS.SyncDir(l.options.Dir)
+		fatal = err != nil
 	}
 	if err != nil {
+		f.Close()
 		err = fmt.Errorf("prepare %s: %w", name, err)
 		_ = l.options.FS.Remove(name) // a partly written file may use the last free bytes of a full disk
 		if fatal && !IsFull(err) {
@@ -250,8 +253,23 @@ func (l *Log) createFile(size int64, background bool) error {
 	}
 	l.mu.bytes += size
 	l.mu.hasRefusedAdd = false
-	l.mu.free = append(l.mu.free, &file{disk: f, size: size})
+	l.mu.free = append(l.mu.free, &file{handles: f, size: size})
 	return nil
+}
+
+// handles has a file open once for each write that can be in flight. Some file systems pass even
+// direct writes through the page cache. The kernel then reports a failed write once for each open
+// file, so a write that shared its handle could miss its own error.
+type handles [maxInFlight]vfs.File
+
+// Close closes those that are open.
+func (h handles) Close() (err error) {
+	for _, f := range h {
+		if f != nil {
+			err = errors.Join(err, f.Close())
+		}
+	}
+	return err
 }
 
 // IsFull reports whether err means that the disk has no room.

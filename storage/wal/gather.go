@@ -20,7 +20,7 @@ const (
 )
 
 // gatherLocked yields the processor for as long as other goroutines add entries to the staged group
-// meanwhile. The caller has set mu.writing. gatherLocked releases mu while it yields.
+// meanwhile. The caller has set mu.isBeginning. gatherLocked releases mu while it yields.
 func (l *Log) gatherLocked() {
 	if l.mu.lastEntries < minCrowdEntries {
 		return

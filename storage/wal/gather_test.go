@@ -104,7 +104,7 @@ func BenchmarkSerialEntry(b *testing.B) {
 		b.Run(fmt.Sprint("bytes=", size), func(b *testing.B) {
 			l := New(Options{FS: testFS(b), Dir: "/d"})
 			defer l.Close()
-			l.mu.free = []*file{{disk: nullFile{}, size: 1 << 60}}
+			l.mu.free = []*file{{handles: handles{nullFile{}, nullFile{}, nullFile{}}, size: 1 << 60}}
 			c, err := l.Client(partition0, func(wire.Offset, uint64) {}, func() error { return nil })
 			if err != nil {
 				b.Fatal(err)

@@ -24,7 +24,7 @@ type numberedFile struct {
 // entries in the order in which they were added. The entries are valid only during the call. The
 // write-ahead log must not be open. Replay changes no files.
 func Replay(fsys vfs.FS, dir string, directoryID wire.UUID, apply func([]Entry) error) error {
-	files, err := listFilesToReplay(fsys, dir, directoryID)
+	files, _, err := listFilesToReplay(fsys, dir, directoryID)
 	if err != nil || len(files) == 0 {
 		return err
 	}
@@ -96,20 +96,22 @@ func (t voidTable) cancels(e Entry, at int) bool {
 	return slices.ContainsFunc(t[e.Key], func(v void) bool { return at < v.at && e.Base < v.below })
 }
 
-// listFilesToReplay returns the files that Replay must read, in the order of their numbers.
-func listFilesToReplay(fsys vfs.FS, dir string, directoryID wire.UUID) ([]numberedFile, error) {
+// listFilesToReplay returns the files that Replay must read, in the order of their numbers. The
+// files in `unusable` are not known to be outdated, but do not begin with a valid group.
+func listFilesToReplay(fsys vfs.FS, dir string, directoryID wire.UUID) (files, unusable []numberedFile, err error) {
 	all, err := listFiles(fsys, dir)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var files []numberedFile
 	for _, name := range all {
 		f := numberedFile{name: name}
 		if f.number, err = readFileNumber(fsys, name); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if f.number > 0 {
 			files = append(files, f)
+		} else {
+			unusable = append(unusable, f)
 		}
 	}
 	slices.SortFunc(files, func(a, b numberedFile) int { return cmp.Compare(a.number, b.number) })
@@ -117,18 +119,18 @@ func listFilesToReplay(fsys vfs.FS, dir string, directoryID wire.UUID) ([]number
 	for len(files) > 0 {
 		last := files[len(files)-1]
 		if buf, err = readFile(fsys, last.name, buf); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		lowestFile, hasGroup := uint64(0), false
 		if err := eachGroup(buf, directoryID, func(h format.WALHeader, _ []byte) error { lowestFile, hasGroup = h.LowestFile, true; return nil }); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if hasGroup {
-			return slices.DeleteFunc(files, func(f numberedFile) bool { return f.number < lowestFile }), nil
+			return slices.DeleteFunc(files, func(f numberedFile) bool { return f.number < lowestFile }), unusable, nil
 		}
-		files = files[:len(files)-1] // the last file has no complete group, or is of another directory
+		files, unusable = files[:len(files)-1], append(unusable, last) // it has no complete group, or is of another directory
 	}
-	return nil, nil
+	return nil, unusable, nil
 }
 
 // eachEntry calls f with each entry of a file.

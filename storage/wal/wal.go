@@ -43,6 +43,9 @@ type Options struct {
 	SyncLogs func([]wire.TopicIDPartition)
 	// MayGrow reports whether the disk can spare a further file of this size. It may be nil.
 	MayGrow func(bytes int64) bool
+	// MayOverlap reports whether a group may be written while earlier ones are in flight. The check
+	// of kraftgo 0.5 takes what a power cut then leaves for damage. It must not block. nil: never.
+	MayOverlap func() bool
 	// OnFault is called once, when a write or the sync of a new file has failed. It may be nil.
 	OnFault func(error)
 
@@ -64,6 +67,9 @@ func (o Options) withDefaults() Options {
 	o.MinFileBytes = min(cmp.Or(o.MinFileBytes, o.Smallest, 4<<20), o.MaxBytes/2) &^ (blockSize - 1)
 	o.MaxFileBytes = max(min(cmp.Or(o.MaxFileBytes, o.Largest, 32<<20), o.MaxBytes/2, maxFileSize-blockSize)&^(blockSize-1), o.MinFileBytes)
 	o.MaxClients = cmp.Or(o.MaxClients, o.Clients, 4096)
+	if o.MayOverlap == nil {
+		o.MayOverlap = func() bool { return false }
+	}
 	return o
 }
 
@@ -76,13 +82,15 @@ type Log struct {
 	// No other lock is taken while mu is locked.
 	mu struct {
 		sync.Mutex
-		// work wakes a writer when something is staged and no goroutine writes, or when the log is
-		// closed.
-		work        sync.Cond
-		idleWriters int  // writers that wait for work
-		writing     bool // a writer gathers or writes a group
-		lastEntries int  // of the group that was written last
-		clients     map[wire.TopicIDPartition]*Client
+		// work wakes a writer when mayWriteLocked is true, or when the log is closed.
+		work sync.Cond
+		// Writes end in the order in which they began. ended wakes all who wait for writesEnded to rise.
+		ended                    sync.Cond
+		writesBegun, writesEnded uint64
+		idleWriters              int  // writers that wait for work
+		isBeginning              bool // a writer is in beginWriteLocked
+		lastEntries              int  // of the group that was written last
+		clients                  map[wire.TopicIDPartition]*Client
 		// closedClients are the closed clients whose entries Replay may still return.
 		closedClients   []*Client
 		staging         *group   // collects the entries of the next write
@@ -106,11 +114,8 @@ type Log struct {
 
 // file is one file of the write-ahead log.
 type file struct {
-	// disk is not embedded. Otherwise a *file would be a vfs.File too, and could be passed to
-	// vfs.WriteSync by mistake. It would then be written and synced with two system calls in place
-	// of one.
-	disk vfs.File
-	size int64 // without the last block, which is kept for a trailer (beginFileLocked)
+	handles handles
+	size    int64 // without the last block, which is kept for a trailer (beginFileLocked)
 	// used is the number of bytes of the groups that were written, or are being written.
 	used int64
 	// number is 1 for the first file that the log began to fill, 2 for the second one, and so on. A
@@ -146,7 +151,7 @@ func New(o Options) *Log {
 		var once sync.Once
 		l.options.OnFault = func(err error) { once.Do(func() { onFault(err) }) }
 	}
-	l.mu.work.L = &l.mu
+	l.mu.work.L, l.mu.ended.L = &l.mu, &l.mu
 	l.mu.clients = map[wire.TopicIDPartition]*Client{}
 	l.mu.staging = &group{}
 	l.mu.groupLimit = int(min(maxGroupBytes, l.options.MaxFileBytes))
@@ -160,7 +165,7 @@ func New(o Options) *Log {
 // Deprecated: use [New].
 func Open(o Options) *Log { return New(o) }
 
-// Close waits for the write in progress, and stops the writers. Bytes that were added and not yet
+// Close waits for the writes in flight, and stops the writers. Bytes that were added and not yet
 // written do not become durable. The files stay on disk.
 func (l *Log) Close() error {
 	l.mu.Lock()
@@ -172,7 +177,7 @@ func (l *Log) Close() error {
 	defer l.mu.Unlock()
 	var errs []error
 	for _, f := range append(l.mu.files, l.mu.free...) {
-		errs = append(errs, f.disk.Close())
+		errs = append(errs, f.handles.Close())
 	}
 	l.mu.files, l.mu.free = nil, nil
 	for _, v := range l.mu.staging.waiting {

@@ -481,6 +481,9 @@ func FuzzReplay(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if _, _, err := FindDamage(fs, "/d", testDirectoryID); err != nil {
+			t.Fatal(err)
+		}
 		total := 0
 		_ = Replay(fs, "/d", testDirectoryID, func(all []Entry) error {
 			for _, e := range all {

@@ -1,22 +1,39 @@
 package wal
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
-// maxIdleWriters is the maximum number of writers that wait for work. Usually one writer writes a
-// group while the other one calls the durable functions of the group before.
-const maxIdleWriters = 2
+// maxInFlight is the most groups that are written at the same time. With one, a request that arrives
+// during a write waits for two. Three writes of a millisecond use all 3,000 IOPS of a basic cloud volume.
+const maxInFlight = 3
+
+// maxIdleWriters is the maximum number of writers that wait for work: one for each write in flight,
+// and one that calls the durable functions of the group before.
+const maxIdleWriters = maxInFlight + 1
+
+func (l *Log) inFlightLocked() uint64 { return l.mu.writesBegun - l.mu.writesEnded }
+
+// mayWriteLocked reports whether something is staged, and its write may begin.
+func (l *Log) mayWriteLocked() bool {
+	if l.mu.closed || l.mu.isBeginning || l.mu.staging.used == 0 {
+		return false
+	}
+	n := l.inFlightLocked()
+	return n == 0 || n < maxInFlight && l.options.MayOverlap()
+}
 
 // wakeWriterLocked makes sure that a writer writes the staged group.
 func (l *Log) wakeWriterLocked() {
 	switch {
-	case l.mu.writing || l.mu.closed || l.mu.staging.used == 0:
+	case !l.mayWriteLocked():
 		// Nothing to do. A goroutine that is writing calls this function again when it is done.
 	case l.mu.idleWriters > 0:
 		l.mu.work.Signal()
@@ -26,15 +43,15 @@ func (l *Log) wakeWriterLocked() {
 	}
 }
 
-// runWriter is a goroutine that writes groups. Only one such goroutine writes at a time. While it
-// calls the durable functions of its group, another one can write the next group. That is
+// runWriter is a goroutine that writes groups. While it calls the durable functions of its group,
+// that group is no longer in flight, and another goroutine can write the next one. That is
 // necessary, because a durable function may wait for the lock of a log that is waiting in Void.
 // The caller has counted the goroutine as idle.
 func (l *Log) runWriter() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		for (l.mu.staging.used == 0 || l.mu.writing) && !l.mu.closed {
+		for !l.mayWriteLocked() && !l.mu.closed {
 			l.mu.work.Wait()
 		}
 		l.mu.idleWriters--
@@ -49,31 +66,26 @@ func (l *Log) runWriter() {
 	}
 }
 
-// writeGroupLocked writes the staged group, and then calls notify. No other goroutine may be
-// writing. writeGroupLocked releases mu while it gathers, while it writes and while notify runs.
+// writeGroupLocked writes the staged group, and then calls notify. The caller has asked
+// mayWriteLocked. writeGroupLocked releases mu whenever it waits, and while notify runs.
 func (l *Log) writeGroupLocked() {
-	l.mu.writing = true
-	if l.gatherLocked(); l.mu.closed {
-		l.mu.writing = false
+	g, p, err := l.beginWriteLocked()
+	if g == nil {
 		return
 	}
-	g := l.mu.staging
-	l.mu.staging, l.mu.lastEntries = l.takeGroupLocked(), g.entries
-	var err error
-	var trailer place
-	if !l.fitsLastFileLocked(g) {
-		trailer = l.beginFileLocked(g)
-	}
-	p := l.placeLocked(g)
-	l.mu.Unlock()
-	if trailer.file != nil {
-		err = trailer.write(vfs.AlignedBytes(blockSize), l.options.DirectoryID)
-	}
+	turn := l.mu.writesBegun
+	l.mu.writesBegun++
 	if err == nil {
+		l.mu.Unlock()
 		err = p.write(g.buf, l.options.DirectoryID)
+		l.mu.Lock()
 	}
-	l.mu.Lock()
-	l.mu.writing = false
+	// Replay stops at the first missing group. So this one counts only when all before it are
+	// durable, and fails if one of them has failed.
+	for l.mu.writesEnded < turn && !mutant.AckOutOfOrder.On() {
+		l.mu.ended.Wait()
+	}
+	err = cmp.Or(l.mu.fault, err)
 	l.finishWriteLocked(g, p.header, err)
 	l.wakeWriterLocked()
 	l.mu.Unlock()
@@ -82,6 +94,33 @@ func (l *Log) writeGroupLocked() {
 	if len(l.mu.spareGroups) < maxIdleWriters {
 		l.mu.spareGroups = append(l.mu.spareGroups, g)
 	}
+}
+
+// beginWriteLocked takes the staged group, and returns it with its place. The group is nil if the
+// log was closed meanwhile. After an error, it must not be written.
+func (l *Log) beginWriteLocked() (g *group, p place, err error) {
+	l.mu.isBeginning = true
+	defer func() { l.mu.isBeginning = false }()
+	l.gatherLocked()
+	g = l.mu.staging
+	// Writes to two files never overlap, since Replay would go on past a hole at the end of the first.
+	for l.inFlightLocked() > 0 && !l.fitsLastFileLocked(g) {
+		l.mu.ended.Wait()
+	}
+	if l.mu.closed {
+		return nil, p, nil
+	}
+	l.mu.staging, l.mu.lastEntries = l.takeGroupLocked(), g.entries
+	if l.fitsLastFileLocked(g) {
+		return g, l.placeLocked(g), nil
+	}
+	p, trailer := l.beginFileLocked(g)
+	if trailer.file != nil {
+		l.mu.Unlock()
+		err = trailer.write(vfs.AlignedBytes(blockSize), l.options.DirectoryID)
+		l.mu.Lock()
+	}
+	return g, p, err
 }
 
 // takeGroupLocked returns an empty group.
@@ -97,6 +136,8 @@ func (l *Log) takeGroupLocked() *group {
 
 // finishWriteLocked updates the state after the write of a group. err is the error of that write.
 func (l *Log) finishWriteLocked(g *group, h format.WALHeader, err error) {
+	l.mu.writesEnded++
+	l.mu.ended.Broadcast()
 	for i := range g.lastAdds {
 		if c := g.lastAdds[i].client; c.group == g {
 			c.group = nil
@@ -122,16 +163,20 @@ func (l *Log) fitsLastFileLocked(g *group) bool {
 	return i >= 0 && l.mu.files[i].used+int64(roundUp(g.used)) <= l.mu.files[i].size
 }
 
-// beginFileLocked makes a free file with room for g the last one.
+// beginFileLocked makes a free file with room for g the last one, and places g in it.
 //
 // If no durable group says yet that Replay can skip this file, it must not be overwritten: after a
 // torn write, Replay would read its old entries without the voids behind them. beginFileLocked then
 // returns the place of a trailer, an empty group that says so. The caller writes the trailer first.
-func (l *Log) beginFileLocked(g *group) (trailer place) {
+func (l *Log) beginFileLocked(g *group) (p, trailer place) {
 	next := l.freeFileLocked(g.used) // fitsLocked has made sure that there is one
 	f := l.mu.free[next]
 	if f.number >= max(l.mu.lowestFile, 1) {
 		trailer = l.placeLocked(&group{used: headerSize})
+	}
+	var previousGroups uint32
+	if n := len(l.mu.files); n > 0 && l.options.MayOverlap() {
+		previousGroups = uint32(l.mu.files[n-1].groups)
 	}
 	l.mu.free = slices.Delete(l.mu.free, next, next+1)
 	l.mu.filesBegun++
@@ -139,13 +184,16 @@ func (l *Log) beginFileLocked(g *group) (trailer place) {
 	l.mu.files = append(l.mu.files, f)
 	l.reclaimLocked()
 	l.requestFileLocked()
-	return trailer
+	p = l.placeLocked(g)
+	p.header.PreviousGroups = previousGroups
+	return p, trailer
 }
 
 // placeLocked assigns a group its place in the last file.
 func (l *Log) placeLocked(g *group) place {
 	f := l.mu.files[len(l.mu.files)-1]
 	p := place{f, f.used, format.WALHeader{Length: g.used, Entries: g.entries, File: f.number, Index: f.groups, LowestFile: l.mu.files[0].number}}
+	p.header.InFlight = uint32(l.inFlightLocked())
 	for i := range g.lastAdds {
 		c := g.lastAdds[i].client
 		f.adds[c], c.lastFile = c.added, f.number
@@ -160,7 +208,7 @@ func (p *place) write(buf []byte, directoryID wire.UUID) error {
 	buf = buf[:roundUp(p.header.Length)]
 	clear(buf[p.header.Length:])
 	p.header.Seal(buf, directoryID)
-	if err := vfs.WriteSync(p.file.disk, buf, p.position); err != nil {
+	if err := vfs.WriteSync(p.file.handles[p.header.Index%maxInFlight], buf, p.position); err != nil {
 		return fmt.Errorf("write-ahead log: %w", err)
 	}
 	return nil

@@ -64,6 +64,8 @@ const (
 	NoMaximalISR Mistake = 6
 	// AckBeforeSync counts appended records as if they were synced.
 	AckBeforeSync Mistake = 7
+	// AckOutOfOrder counts a group of the write-ahead log as durable while an earlier one is in flight.
+	AckOutOfOrder Mistake = 93
 	// CutDamage makes recovery treat all damage as a torn tail: it cuts the log, and does not mark
 	// the replica as suspect (as in NATS and in Kafka). A suspect replica may lack acknowledged
 	// records, so it must not be elected leader.
