@@ -134,12 +134,13 @@ func (d *Disk) open() (r Report, err error) {
 	if err := d.findAside(); err != nil {
 		return r, err
 	}
+	var suspects map[wire.TopicIDPartition]bool
 	if !r.Clean {
 		// A killed process may have removed the limit of a recovery point, and not synced that.
 		if err := d.offsets.sync(); err != nil {
 			return r, fmt.Errorf("sync %s: %w", format.SlotsFile, err)
 		}
-		if r.Restored, err = d.restore(); err != nil {
+		if r.Restored, suspects, err = d.recoverWAL(r.Lossy); err != nil {
 			return r, err
 		}
 	}
@@ -154,8 +155,10 @@ func (d *Disk) open() (r Report, err error) {
 		})
 	}
 	open := func() (err error) {
-		r.Replicas, err = d.openAll(r.Clean)
-		return err
+		if r.Replicas, err = d.openAll(r.Clean); err != nil {
+			return err
+		}
+		return d.suspectAfterWALDamage(suspects, r.Replicas)
 	}
 	if r.Clean { // openAll writes nothing then
 		err = open()

@@ -52,6 +52,39 @@ type segmentEntries struct {
 	entries []wal.Entry
 }
 
+// recoverWAL calls restore. If the write-ahead log is corrupt, it also returns the replicas that may
+// lack acknowledged records. The parameter isLossy is [Report.Lossy].
+func (d *Disk) recoverWAL(isLossy bool) (restored int64, suspects map[wire.TopicIDPartition]bool, _ error) {
+	damage, logs, err := wal.FindDamage(d.options.FS, d.options.Dir, d.uuid)
+	switch {
+	case err != nil:
+		return 0, nil, fmt.Errorf("check the write-ahead log: %w", err)
+	case len(damage) > 0 && !isLossy:
+		// The page cache has kept all records. Entries could only do harm, if their void is unreadable.
+		return 0, nil, nil
+	case len(damage) > 0:
+		suspects = logs
+	}
+	restored, err = d.restore()
+	return restored, suspects, err
+}
+
+// suspectAfterWALDamage marks the replicas that recoverWAL has returned, also in their reports.
+func (d *Disk) suspectAfterWALDamage(suspects map[wire.TopicIDPartition]bool, reports map[wire.TopicIDPartition]storage.OpenReport) error {
+	for key, report := range reports {
+		if !suspects[key] {
+			continue
+		}
+		log := d.Log(key)
+		if err := log.MarkSuspect("the write-ahead log was corrupt after a power cut, and may have had the newest records"); err != nil {
+			return err
+		}
+		report.Suspect = log.Suspect()
+		reports[key] = report
+	}
+	return nil
+}
+
 // restore copies the entries of the write-ahead log into the segments that lack them, and syncs
 // these segments. It returns how many bytes were missing. Segments that do not exist were deleted
 // after the entry was added, and are skipped. At most Options.Openers files are open at a time.

@@ -144,3 +144,36 @@ func TestWALWithAFaultAnywhere(t *testing.T) {
 		}
 	}
 }
+
+// A corrupt group hides those behind it. That matters only if the page cache is lost too, and only to
+// the replicas that have used the write-ahead log.
+func TestACorruptWALMakesItsReplicasSuspect(t *testing.T) {
+	m := newFS(t)
+	h := newHooked(m)
+	o := walOptions(h)
+	o.WALFileBytes = 128 << 10
+	d, _ := mustOpen(t, o)
+	defer d.Close()
+	if err := d.Add(firstReplica, secondReplica); err != nil {
+		t.Fatal(err)
+	}
+	l := d.Log(firstReplica.Key())
+	for range 3 {
+		appendThroughWAL(t, h, l)
+	}
+	for boot, want := range map[string]bool{o.BootID(): false, "another": true} {
+		o := walOptions(m.Copy())
+		o.BootID = func() string { return boot }
+		f, err := o.FS.Open("/d/kraftgo.wal.1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = f.WriteAt([]byte("rot"), vfs.DirectBlockBytes+100)
+		after, report := mustOpen(t, o)
+		used, idle := report.Replicas[firstReplica.Key()].Suspect, report.Replicas[secondReplica.Key()].Suspect
+		if used != "" != want || idle != "" || after.Log(firstReplica.Key()).End() != l.End() {
+			t.Errorf("boot %s: the replicas are suspect for %q and %q; want the first suspect: %t, and all its records", boot, used, idle, want)
+		}
+		after.Close()
+	}
+}
