@@ -81,6 +81,9 @@ var dataFaults = map[string]dataFault{
 	"hung syncs": func(_ *dataSimulation, x *simNode) func() { return x.disk.HangSyncs() },
 }
 
+// maxWaitForWrite is how long a power cut waits, in order to come within a write.
+const maxWaitForWrite = 50 * time.Millisecond
+
 // losePower cuts the power of a node. With durability=replicated, the node's disk may then lack
 // acknowledged records that were not synced yet. Other replicas still have these records if fewer
 // than min.insync.replicas nodes lose power at a time. So the next node loses its power only when
@@ -89,7 +92,9 @@ func losePower(d *dataSimulation, x *simNode) func() {
 	if d.durability.mayBeUnsynced.Load() && !d.allReplicated() {
 		return nil
 	}
+	release := x.disk.HoldWrite(maxWaitForWrite)
 	x.detach()
+	release()
 	x.disk.LosePower(d.random)
 	x.kill()
 	return func() { x.start(asMember) }

@@ -23,9 +23,10 @@ import (
 // A sync is delayed before it begins, and not while it runs. A running sync holds locks of the log,
 // and the clock of the simulation stops while a goroutine waits for a lock.
 type Disk struct {
-	net  *Net                     // for its random numbers
-	sick atomic.Pointer[sickness] // nil: there is none
-	size size
+	net      *Net                     // for its random numbers
+	sick     atomic.Pointer[sickness] // nil: there is none
+	size     size
+	nextHeld atomic.Pointer[heldWrite] // nil: no write is to be held
 
 	mu           sync.Mutex       // no other lock is taken under it
 	files        *vfs.Mem         // the log directories
@@ -73,6 +74,7 @@ func (m Mount) LogDirectory(dir string) vfs.FS {
 	makeDurably(m.files, dir)
 	return vfs.Inject(m.files, func(op vfs.Op, name string) error {
 		m.disk.delayIfSick(op, name)
+		m.disk.reorderWrites(op, name)
 		if m.HasEnded() {
 			return errProcessEnded
 		}
