@@ -36,9 +36,10 @@
 //
 // # Two ways to make records durable
 //
-// An appended batch is durable once the log's own file is synced. A small batch can be durable
+// An appended batch is durable once the log's own file is synced. A batch can be durable
 // earlier: the log also adds it to the write-ahead log, which all logs of a log directory share
-// (package wal, [Config.WAL]), and syncs its own file later.
+// (package wal, [Config.WAL]), and syncs its own file later. That writes the batch twice, so a log
+// does not do it while many bytes wait for the disk.
 //
 // A checkpoint ([Log.Checkpoint]) syncs the log's own files, and writes its indexes. The recovery
 // point is the End of the log when the checkpoint began. After a crash, Open verifies only the

@@ -156,6 +156,7 @@ type syncWork struct {
 	dirNew       bool // the directory exists, but its name is not durable yet
 	dirty        bool
 	size         int64  // of the active segment
+	bypassed     int64  // walWriter.bypassed
 	added        uint64 // what wal.Client.Added returned when the sync began
 }
 
@@ -280,7 +281,7 @@ func (y *syncer) takeSyncWorkLocked() (w syncWork, activeFile *segment.File) {
 		namesChanged: y.namesChanged, dirMade: l.mu.dirMade, dirNew: l.mu.dirMade && !y.dirDurable,
 		// Durable and End do not show whether there are unsynced records, because a deletion of
 		// records raises Durable too.
-		dirty: y.dirty,
+		dirty: y.dirty, bypassed: l.wal.bypassed,
 	}
 	if w.active != nil {
 		w.size = w.active.Size()
@@ -299,6 +300,7 @@ func (w *syncWork) isNeeded() bool { return w.dirty || len(w.sealed) > 0 || w.di
 // finishSyncLocked notes in the log's state which names and records a successful sync has made
 // durable.
 func (y *syncer) finishSyncLocked(w syncWork) {
+	y.log.wal.setBypassedLocked(y.log.wal.bypassed - w.bypassed)
 	if w.dirNew {
 		y.dirDurable = true
 		y.isNew.Store(false)

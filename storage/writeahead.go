@@ -11,18 +11,12 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// maxWALAppendBytes is the maximum size of an append that goes through the write-ahead log. For a
-// larger append the log syncs its own file, because writing the bytes twice would cost as much as
-// it saves. With batches of 64 KiB, the write-ahead log doubled the number of written bytes, and
-// did not change the throughput.
-const maxWALAppendBytes = 32 << 10
-
 // noteInterval is the minimum time between two calls of Keeper.Note for records that the
 // write-ahead log made durable. More calls are not needed, because the write-ahead log itself
 // shows that these records were durable.
 const noteInterval = 100 * time.Millisecond
 
-// walWriter adds the small appends of a log to the write-ahead log, and raises Durable when they are
+// walWriter adds the appends of a log to the write-ahead log, and raises Durable when they are
 // on disk there. It also starts their writeback to the log's own file.
 type walWriter struct {
 	// These three fields never change after Open.
@@ -61,6 +55,8 @@ type walWriter struct {
 	// sync has reached it. Until then, the segment's file on disk may lack bytes of deleted
 	// records, though they are below Durable. noOffset: there is no such deletion.
 	durableByDeletion wire.Offset
+	// bypassed is how many bytes wait for a sync of the log's own file.
+	bypassed int64
 	// writebackEnd is the position in the active segment up to which startWriteback has made
 	// the kernel write.
 	writebackEnd  int64
@@ -77,33 +73,44 @@ func (a *walWriter) noteDeletionLocked(to wire.Offset) { a.durableByDeletion = t
 func (a *walWriter) forgetDeletionLocked() { a.durableByDeletion = noOffset }
 
 // addToWALLocked is called after batches were written to a segment, and adds them to the
-// write-ahead log too. It does so only for small appends, and only if all records before them are
-// durable, or are in the write-ahead log. With [Options.Replicated] it does nothing. The parameters
-// start and end are the offsets at which the batches start and end. The parameter held is
+// write-ahead log too, if mayAddLocked allows it. With [Options.Replicated] it does nothing. The
+// parameters start and end are the offsets at which the batches start and end. The parameter held is
 // [Append.Held].
 func (a *walWriter) addToWALLocked(s *logSegment, position int64, batches []byte, start, end wire.Offset, held bool) {
-	l := a.log
-	previousEnd := a.walEnd
-	a.walEnd = noOffset
-	if a.client == nil || len(batches) > maxWALAppendBytes || l.mu.options.Replicated || l.syncer.namesPending || !l.syncer.dirDurable {
+	if a.log.mu.options.Replicated {
+		a.walEnd = noOffset
 		return
 	}
-	if onDisk := start <= l.Durable() && a.durableByDeletion == noOffset; !onDisk && previousEnd != start {
+	size := int64(len(batches))
+	if !a.mayAddLocked(start, size) || !a.client.Stage(s.Base, position, batches, end, a.walReports.generation) {
+		a.walEnd = noOffset
+		a.setBypassedLocked(a.bypassed + size)
 		return
 	}
-	var added bool
-	if held {
-		added = a.client.Stage(s.Base, position, batches, end, a.walReports.generation)
-	} else {
-		added = a.client.Add(s.Base, position, batches, end, a.walReports.generation)
-	}
-	if !added {
-		return
+	if !held {
+		a.client.Write(false)
 	}
 	a.walEnd = end
-	if a.isWritebackDueLocked(position + int64(len(batches)) - a.writebackEnd) {
+	if a.isWritebackDueLocked(position + size - a.writebackEnd) {
 		a.writebackDue.Store(true)
 	}
+}
+
+// mayAddLocked reports whether the write-ahead log is the better way for some bytes, and can restore
+// them: the name of their file and all records before them must be durable, or be in it.
+func (a *walWriter) mayAddLocked(start wire.Offset, size int64) bool {
+	l := a.log
+	if a.client == nil || a.client.ShouldBypass(size) || l.syncer.namesPending || !l.syncer.dirDurable {
+		return false
+	}
+	return a.walEnd == start || start <= l.Durable() && a.durableByDeletion == noOffset
+}
+
+func (a *walWriter) setBypassedLocked(bytes int64) {
+	if a.client != nil && bytes != a.bypassed {
+		a.client.SetBypassed(bytes)
+	}
+	a.bypassed = bytes
 }
 
 // Records that go through the write-ahead log stay in the page cache until they are written to
@@ -187,16 +194,28 @@ func (a *walWriter) addRemainderToWALLocked(w syncWork) {
 		return
 	}
 	n := s.Size() - w.size
-	if n <= 0 || n > maxWALAppendBytes || a.walEnd == l.End() {
+	if n <= 0 || a.walEnd == l.End() {
 		return
 	}
+	bypassed := a.bypassed
+	a.setBypassedLocked(0) // these are among the n bytes, and must not count twice
+	if a.client.ShouldBypass(n) || !a.addFromFileLocked(s, w.size, n) {
+		a.setBypassedLocked(bypassed)
+	}
+}
+
+// addFromFileLocked adds the last n bytes of the active segment, and reports whether it has done so.
+func (a *walWriter) addFromFileLocked(s *logSegment, position, n int64) bool {
+	l := a.log
 	b := make([]byte, n)
-	if _, err := l.mu.writer.ReadAt(b, w.size); err != nil {
-		return // the next sync meets the same error
+	if _, err := l.mu.writer.ReadAt(b, position); err != nil {
+		return false // the next sync meets the same error
 	}
-	if a.client.Add(s.Base, w.size, b, l.End(), a.walReports.generation) {
-		a.walEnd = l.End()
+	if !a.client.Add(s.Base, position, b, l.End(), a.walReports.generation) {
+		return false
 	}
+	a.walEnd = l.End()
+	return true
 }
 
 // walDurable is called by the write-ahead log when records that this log added are on disk. The

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
@@ -88,12 +89,12 @@ func TestWALUnderConcurrentWork(t *testing.T) {
 	for round := range uint64(12) {
 		m := newFS(t)
 		o := walOptions(vfs.Inject(m, func(op vfs.Op, name string) error {
-			if op == vfs.OpSync && isWAL(name) {
-				runtime.Gosched() // lets later writes overtake this one
+			if op == vfs.OpSync && isWAL(name) && round%2 == 1 {
+				<-time.After(time.Millisecond) // only the writes of a slow disk overlap
 			}
 			return nil
 		}))
-		o.WALMayOverlap = func() bool { return round%4 > 0 }
+		o.WALMayOverlap = func() bool { return true }
 		o.LogOptions = func(Replica) storage.Options { return storage.Options{SegmentBytes: 100_000} }
 		d, _ := mustOpen(t, o)
 		var lastNumber atomic.Int64

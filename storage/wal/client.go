@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -16,6 +18,9 @@ type Client struct {
 	durable func(end wire.Offset, generation uint64)
 	sync    func() error
 
+	backlog     atomic.Int64 // bytes that are added or bypassed, and not durable; changed under log.mu
+	bypassUntil time.Time    // zero: the log does not bypass
+
 	// The fields from here on are guarded by log.mu. added counts the calls of Add and Stage.
 	// synced is how many of these calls are covered by a sync of the partition's own files, so that
 	// they no longer need the write-ahead log.
@@ -24,6 +29,7 @@ type Client struct {
 	group         *group // the group with the last Add; nil: it is written
 	addIndex      int    // of this client in group.lastAdds
 	closed        bool
+	bypassed      int64 // see SetBypassed
 }
 
 // Add adds bytes to the write-ahead log. The partition's log has just written them into the segment
@@ -68,6 +74,8 @@ func (c *Client) Stage(base wire.Offset, position int64, bytes []byte, end wire.
 		g.lastAdds = append(g.lastAdds, lastAdd{client: c})
 	}
 	g.lastAdds[c.addIndex].end, g.lastAdds[c.addIndex].generation = end, generation
+	g.lastAdds[c.addIndex].bytes += int64(len(bytes))
+	c.addBacklogLocked(int64(len(bytes)))
 	return true
 }
 
@@ -199,6 +207,7 @@ func (l *Log) waitWrittenLocked() error {
 func (c *Client) Close() {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
+	c.setBypassedLocked(0)
 	c.closed = true
 	c.syncedLocked(c.added)
 	if !c.log.forgetLocked(c) && !slices.Contains(c.log.mu.closedClients, c) {

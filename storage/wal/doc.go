@@ -13,7 +13,7 @@
 // # How it is used
 //
 // A log has a [Client]. After the log has written bytes into a segment at some position, it passes
-// them to [Client.Add].
+// them to [Client.Add], unless [Client.ShouldBypass] says that a sync of its own file is better.
 //
 //   - If Add returns true, the client's durable function is called once the bytes are on disk in
 //     the write-ahead log.
@@ -45,8 +45,8 @@
 // waiting in Void, because that other goroutine writes the void. But the function must not wait for
 // Close of the write-ahead log, because Close waits until the durable functions have returned.
 //
-// Up to three groups are in flight ([Options.MayOverlap]). They become durable in their order,
-// whichever the disk completes first.
+// On a slow disk, up to three groups are in flight ([Options.MayOverlap]). They become durable in
+// their order, whichever the disk completes first.
 //
 // Files are filled one after the other. A file is reused when all bytes that it has are also synced
 // in the logs' own files. FORMAT.md of package storage describes the files.

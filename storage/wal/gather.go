@@ -11,7 +11,7 @@ import (
 // so it does not wait for a request that has not arrived.
 const (
 	// minCrowdEntries is the number of entries from which a group shows that many clients write.
-	// After a smaller group, the next one is written at once.
+	// After a smaller group, the next one is written at once, unless a write in flight shows the same.
 	minCrowdEntries = 3
 	// maxGatherBytes is the size from which a write takes longer than what gathering would save.
 	maxGatherBytes = 256 << 10
@@ -22,7 +22,7 @@ const (
 // gatherLocked yields the processor for as long as other goroutines add entries to the staged group
 // meanwhile. The caller has set mu.isBeginning. gatherLocked releases mu while it yields.
 func (l *Log) gatherLocked() {
-	if l.mu.lastEntries < minCrowdEntries {
+	if l.mu.lastEntries < minCrowdEntries && l.inFlightLocked() == 0 {
 		return
 	}
 	g, begun := l.mu.staging, time.Now()

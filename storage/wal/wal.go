@@ -109,6 +109,10 @@ type Log struct {
 		closed     bool
 		fault      error
 		groupLimit int // maximum size of a group
+
+		disk          diskModel
+		backlog       int64 // of all clients
+		bytesInFlight int64
 	}
 }
 
@@ -140,6 +144,7 @@ type lastAdd struct {
 	client     *Client
 	end        wire.Offset
 	generation uint64
+	bytes      int64 // of all its Adds in the group
 }
 
 // New returns a new write-ahead log, which has no files yet. It creates files when they are
@@ -155,6 +160,7 @@ func New(o Options) *Log {
 	l.mu.clients = map[wire.TopicIDPartition]*Client{}
 	l.mu.staging = &group{}
 	l.mu.groupLimit = int(min(maxGroupBytes, l.options.MaxFileBytes))
+	l.mu.disk = unmeasuredDisk
 	l.mu.idleWriters = 1
 	l.running.Go(l.runWriter)
 	return l

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -27,7 +28,7 @@ func (l *Log) mayWriteLocked() bool {
 		return false
 	}
 	n := l.inFlightLocked()
-	return n == 0 || n < maxInFlight && l.options.MayOverlap()
+	return n == 0 || n < maxInFlight && l.mu.disk.gainsByOverlap() && l.options.MayOverlap()
 }
 
 // wakeWriterLocked makes sure that a writer writes the staged group.
@@ -76,9 +77,7 @@ func (l *Log) writeGroupLocked() {
 	turn := l.mu.writesBegun
 	l.mu.writesBegun++
 	if err == nil {
-		l.mu.Unlock()
-		err = p.write(g.buf, l.options.DirectoryID)
-		l.mu.Lock()
+		err = l.measureWriteLocked(g, &p)
 	}
 	// Replay stops at the first missing group. So this one counts only when all before it are
 	// durable, and fails if one of them has failed.
@@ -94,6 +93,20 @@ func (l *Log) writeGroupLocked() {
 	if len(l.mu.spareGroups) < maxIdleWriters {
 		l.mu.spareGroups = append(l.mu.spareGroups, g)
 	}
+}
+
+// measureWriteLocked writes a group, and lets the model of the disk learn from it. It releases mu meanwhile.
+func (l *Log) measureWriteLocked(g *group, p *place) error {
+	l.mu.bytesInFlight += int64(g.used)
+	s := writeSample{inFlight: l.mu.bytesInFlight, backlog: l.mu.backlog}
+	l.mu.Unlock()
+	s.begun = time.Now()
+	err := p.write(g.buf, l.options.DirectoryID)
+	s.took = time.Since(s.begun)
+	l.mu.Lock()
+	l.mu.bytesInFlight -= int64(g.used)
+	l.mu.disk = l.mu.disk.after(s)
+	return err
 }
 
 // beginWriteLocked takes the staged group, and returns it with its place. The group is nil if the
@@ -139,7 +152,9 @@ func (l *Log) finishWriteLocked(g *group, h format.WALHeader, err error) {
 	l.mu.writesEnded++
 	l.mu.ended.Broadcast()
 	for i := range g.lastAdds {
-		if c := g.lastAdds[i].client; c.group == g {
+		c := g.lastAdds[i].client
+		c.addBacklogLocked(-g.lastAdds[i].bytes)
+		if c.group == g {
 			c.group = nil
 		}
 	}

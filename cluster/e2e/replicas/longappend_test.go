@@ -60,7 +60,7 @@ func TestResponsesDoNotWaitForALongAppend(t *testing.T) {
 		}
 	}
 	armed.Store(true)
-	value := make([]byte, 200<<10) // too large for the write-ahead log, so that it is written to the log of the partition
+	value := make([]byte, 300<<10) // too large for the write-ahead log, so that it is written to the log of the partition
 	responses := make(chan error, 2)
 	// send produces to a topic, and waits until the sync or the append has begun.
 	send := func(topic string, begun chan struct{}) {

@@ -1,0 +1,58 @@
+package wal
+
+import "time"
+
+// Bytes that go through the write-ahead log are written twice. That shortens the wait while the disk
+// has bandwidth to spare, and halves the throughput when it has none. The backlog, which is the bytes
+// that wait to become durable, tells the two cases apart.
+const (
+	// minBypassBytes is the backlog of a log up to which a second write of it costs less than the I/Os
+	// of a sync. A basic cloud volume transfers 41 KiB for each I/O that it allows.
+	minBypassBytes = 48 << 10
+	// fullSyncBytes is the backlog of a log that fills the largest I/O of such a volume. Above it, a
+	// sync is efficient on any disk. It also limits the copy into a group, for which all logs wait.
+	fullSyncBytes = 256 << 10
+)
+
+// ShouldBypass reports whether the partition's log should sync its own file for n more bytes, and
+// not add them.
+func (c *Client) ShouldBypass(n int64) bool {
+	l := c.log
+	own := c.backlog.Load() + n
+	if own <= minBypassBytes && c.bypassUntil.IsZero() {
+		return false // small appends need neither the lock nor the clock
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	if isWorthASync(own, l.mu.backlog+n, l.mu.disk.backlogLimit(now)) {
+		c.bypassUntil = now.Add(l.mu.disk.bypassTime())
+	} else if now.After(c.bypassUntil) {
+		c.bypassUntil = time.Time{}
+	}
+	return !c.bypassUntil.IsZero()
+}
+
+// isWorthASync decides by the backlog of a log, that of all logs, and diskModel.backlogLimit.
+func isWorthASync(own, all, limit int64) bool {
+	return own > fullSyncBytes || own > minBypassBytes && all > limit
+}
+
+// SetBypassed reports how many bytes wait for a sync of the partition's own file.
+func (c *Client) SetBypassed(n int64) {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	c.setBypassedLocked(n)
+}
+
+func (c *Client) setBypassedLocked(n int64) {
+	if !c.closed {
+		c.addBacklogLocked(n - c.bypassed)
+		c.bypassed = n
+	}
+}
+
+func (c *Client) addBacklogLocked(n int64) {
+	c.backlog.Add(n)
+	c.log.mu.backlog += n
+}

@@ -1,0 +1,70 @@
+package wal
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// measuredDisk returns the model after small writes and then large ones, which all began now.
+func measuredDisk(latency time.Duration, bytesPerSecond int64) diskModel {
+	m := unmeasuredDisk
+	for _, bytes := range []int64{1, 512 << 10} {
+		took := latency + time.Duration(bytes*int64(time.Second)/bytesPerSecond)
+		for range 100 {
+			m = m.after(writeSample{inFlight: bytes, backlog: bytes, begun: time.Now(), took: took})
+		}
+	}
+	return m
+}
+
+func TestTheBacklogLimitFollowsTheDisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		latency     time.Duration
+		rate, limit int64
+		overlaps    bool
+	}{
+		"a basic volume":      {time.Millisecond, 100e6, 300e3, true},
+		"twenty times slower": {20 * time.Millisecond, 5e6, 300e3, true},
+		"a fast volume":       {time.Millisecond, 1000e6, maxBacklog, true},
+		"a crowded volume":    {time.Millisecond, 1e6, minBacklog, true},
+		"a local SSD":         {50 * time.Microsecond, 2000e6, 300e3, false},
+	} {
+		m := measuredDisk(c.latency, c.rate)
+		if got := m.backlogLimit(m.measuredAt); got < c.limit*99/100 || got > c.limit*101/100 || m.gainsByOverlap() != c.overlaps {
+			t.Errorf("%s: the limit is %d, and writes overlap: %t; want %d and %t", name, got, m.gainsByOverlap(), c.limit, c.overlaps)
+		}
+		if got := m.backlogLimit(m.measuredAt.Add(time.Minute)); got != maxBacklog {
+			t.Errorf("%s: after a minute without writes the limit is %d, want the highest", name, got)
+		}
+	}
+}
+
+func TestOnlyBusyLogsOfABusyDiskBypass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(Options{FS: testFS(t), Dir: "/d", MinFileBytes: 1 << 20})
+		defer l.Close()
+		addFile(t, l)
+		l.mu.disk = measuredDisk(time.Millisecond, 100e6)
+		synctest.Wait()
+		c, other := mustClient(t, l, partition0, newDurableWaiter()), mustClient(t, l, partition1, newDurableWaiter())
+		check := func(when string, n int64, want bool) {
+			t.Helper()
+			if got := c.ShouldBypass(n); got != want {
+				t.Fatalf("%s: %d bytes bypass: %t, want %t", when, n, got, want)
+			}
+		}
+		check("on an idle disk", 200<<10, false)
+		other.SetBypassed(1 << 20)
+		check("beside a busy log", 16<<10, false)
+		c.Stage(0, 0, make([]byte, 40<<10), 1, 0)
+		check("behind other bytes of the log", 16<<10, true)
+		c.Write(true)
+		check("between two bursts", 1, true)
+		<-time.After(time.Second)
+		check("after the bursts", 16<<10, false)
+		other.Close()
+		check("after the busy log was closed", 200<<10, false)
+		check("on an idle disk", 1<<20, true)
+	})
+}
