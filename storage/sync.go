@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
@@ -36,6 +37,7 @@ type syncer struct {
 	// As long as namesPending is set, no records are added to the write-ahead log.
 	namesChanged bool
 	namesPending bool
+	commit       groupCommit
 }
 
 // These are the values of syncer.syncState.
@@ -121,6 +123,7 @@ func (l *Log) RunSync() (more bool) { return l.syncer.run() }
 
 func (y *syncer) run() (more bool) {
 	l := y.log
+	y.awaitAppends()
 	y.syncState.Store(syncRunning)
 	l.syncing.Lock()
 	if y.isCoveredByWAL() {
@@ -155,8 +158,10 @@ type syncWork struct {
 	dirMade      bool // the log's directory exists
 	dirNew       bool // the directory exists, but its name is not durable yet
 	dirty        bool
-	size         int64  // of the active segment
-	bypassed     int64  // walWriter.bypassed
+	size         int64 // of the active segment
+	bypassed     int64 // walWriter.bypassed
+	appends      int   // groupCommit.appends
+	begun        time.Time
 	added        uint64 // what wal.Client.Added returned when the sync began
 }
 
@@ -281,7 +286,7 @@ func (y *syncer) takeSyncWorkLocked() (w syncWork, activeFile *segment.File) {
 		namesChanged: y.namesChanged, dirMade: l.mu.dirMade, dirNew: l.mu.dirMade && !y.dirDurable,
 		// Durable and End do not show whether there are unsynced records, because a deletion of
 		// records raises Durable too.
-		dirty: y.dirty, bypassed: l.wal.bypassed,
+		dirty: y.dirty, bypassed: l.wal.bypassed, appends: y.commit.appends, begun: time.Now(),
 	}
 	if w.active != nil {
 		w.size = w.active.Size()
@@ -301,6 +306,7 @@ func (w *syncWork) isNeeded() bool { return w.dirty || len(w.sealed) > 0 || w.di
 // durable.
 func (y *syncer) finishSyncLocked(w syncWork) {
 	y.log.wal.setBypassedLocked(y.log.wal.bypassed - w.bypassed)
+	y.commit.noteSyncLocked(w)
 	if w.dirNew {
 		y.dirDurable = true
 		y.isNew.Store(false)

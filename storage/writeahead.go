@@ -85,6 +85,7 @@ func (a *walWriter) addToWALLocked(s *logSegment, position int64, batches []byte
 	if !a.mayAddLocked(start, size) || !a.client.Stage(s.Base, position, batches, end, a.walReports.generation) {
 		a.walEnd = noOffset
 		a.setBypassedLocked(a.bypassed + size)
+		a.log.syncer.commit.noteAppendLocked(a.bypassed)
 		return
 	}
 	if !held {
@@ -215,6 +216,7 @@ func (a *walWriter) addFromFileLocked(s *logSegment, position, n int64) bool {
 		return false
 	}
 	a.walEnd = l.End()
+	l.syncer.commit.appends = 0
 	return true
 }
 
