@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
+	"github.com/kraftgo/kraftgo/storage/spareprocs"
 )
 
 // monitorSetting is a setting in GODEBUG. With it, the monitor thread of the Go runtime (sysmon)
@@ -25,11 +26,8 @@ import (
 //
 // The monitor takes processors from threads that have been in a system call for long. With this
 // setting it begins to do so up to 10 ms later. The delay matters where system calls take all
-// processors at once, so the setting is left out if there is only one processor. In a test that
-// wrote to three brokers on two processors as fast as possible, the setting once cost time: the
-// test took 3.0 s with it, and 2.2 s without. At that time, the write-ahead log made two system
-// calls for each write. Now the log makes one, and the test takes 1.9 s with the setting, and still
-// 2.2 s without.
+// processors at once, so the setting is left out if there is only one processor. With more, package
+// spareprocs makes up for those that slow syncs hold.
 const monitorSetting = "schedtrace=2147483647"
 
 // reexecute replaces the process of a node by a new one of the same program. The new process has
@@ -46,6 +44,7 @@ func reexecute(env environ.Env, joins bool) {
 	if env.Execute == nil || err != nil {
 		return
 	}
+	spareprocs.Enable() // the new process comes here too
 	arguments, environment, token := removeToken(os.Args, env.Variables)
 	changed := token != "" || len(environment) < len(env.Variables)
 	if token != "" && joins {
