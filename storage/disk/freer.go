@@ -40,7 +40,7 @@ type removedFile struct {
 
 // The pause between two portions is chosen so that all space that waits would be free within
 // freeingTime. With the longest pause, 50 MB a second are freed, which producers hardly notice.
-// With the shortest, 200 MB a second are freed.
+// With the shortest, 200 MB a second are freed. If that is too slow, the portions grow.
 const (
 	freedPortionBytes = 1 << 20
 	freeingTime       = time.Minute
@@ -58,6 +58,12 @@ var maxFolioBytes = int64(os.Getpagesize() * min(os.Getpagesize()/8, 2048))
 func freeingPause(waitingBytes int64) time.Duration {
 	portions := max(waitingBytes/freedPortionBytes, 1)
 	return min(max(freeingTime/time.Duration(portions), minFreeingPause), maxFreeingPause)
+}
+
+// freeingPortion returns the size of a portion while this many bytes wait to be freed.
+func freeingPortion(waitingBytes int64) int64 {
+	const mostPauses = int64(freeingTime / minFreeingPause)
+	return (waitingBytes/freedPortionBytes/mostPauses + 1) * freedPortionBytes
 }
 
 // maxWaitingFiles is how many files can wait. There is a limit, because each of them is still open.
@@ -134,11 +140,13 @@ func (r *spaceFreer) stop() {
 func (r *spaceFreer) run() {
 	for f, ok := r.next(); ok; f, ok = r.next() {
 		var err error
-		first := (f.size - 1) / freedPortionBytes * freedPortionBytes
-		for size := first; err == nil && size > 0 && r.pause(); size -= freedPortionBytes {
-			if size%maxFolioBytes != 0 {
+		portion, size := freeingPortion(r.waitingBytes.Load()), f.size
+		for goal := (size - 1) / portion * portion; err == nil && goal > 0 && r.pause(); goal -= portion {
+			aligned := (goal + maxFolioBytes - 1) / maxFolioBytes * maxFolioBytes
+			if aligned >= size {
 				continue // this portion is freed with a later one
 			}
+			size = aligned
 			// Without the sync, the file system would free many portions at the same time.
 			if err = f.Truncate(size); err == nil {
 				err = f.Sync()

@@ -176,6 +176,15 @@ func TestFreeingPause(t *testing.T) {
 	}
 }
 
+// A fast disk deletes more than the shortest pauses would free in the smallest portions.
+func TestAnyBacklogIsFreedInTime(t *testing.T) {
+	for waiting := int64(1 << 20); waiting < 1<<42; waiting *= 3 {
+		if pauses := time.Duration(waiting/freeingPortion(waiting)) * freeingPause(waiting); pauses > freeingTime {
+			t.Errorf("%d bytes wait: the pauses add up to %s, want at most %s", waiting, pauses, freeingTime)
+		}
+	}
+}
+
 // A response that waits in a socket keeps its bytes while the space of their file is freed.
 func TestFreeingKeepsTheBytesThatWaitInASocket(t *testing.T) {
 	const portions, sentBytes = 4, 4096
