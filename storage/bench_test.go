@@ -49,6 +49,27 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
+// BenchmarkCheckpoint measures for how long a checkpoint after 512 MiB keeps a busy log from syncing.
+func BenchmarkCheckpoint(b *testing.B) {
+	l := benchLog(b, Options{Replicated: true})
+	raw := testBatch{valueBytes: 16 << 10}.encode()
+	for b.Loop() {
+		b.StopTimer()
+		for range 512 << 20 / len(raw) {
+			if _, code, err := l.AppendAsLeader(Append{Batches: raw}); code != 0 || err != nil {
+				b.Fatalf("AppendAsLeader returned %v, %v; want no error", code, err)
+			}
+		}
+		if err := l.Sync(); err != nil {
+			b.Fatal(err)
+		}
+		b.StartTimer()
+		if _, err := l.Checkpoint(); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
 func BenchmarkAppendAndSync(b *testing.B) {
 	l := benchLog(b, Options{Replicated: true})
 	raw := testBatch{valueBytes: 1 << 10}.encode()
