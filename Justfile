@@ -316,6 +316,11 @@ bench-backup *ARGS: build
 bench-schemas *ARGS: build
     go run ./cmd/bench schemas -kraftgo bin/kraftgo {{ARGS}}
 
+# how much of an emulated cloud disk producers get, beside Kafka (needs root, /dev/fuse, xfsprogs, Java and Maven)
+[group('benchmarks')]
+bench-clouddisk *ARGS: build
+    go run ./cmd/bench clouddisk -programs bin/kraftgo,kafka {{ARGS}}
+
 # start-up times, idle memory, size of the binary
 [group('benchmarks')]
 bench-footprint *ARGS: build

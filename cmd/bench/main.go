@@ -16,6 +16,7 @@
 //	bench compare -brokers 3     the same with clusters of three and replicated topics
 //	bench compare -tls           the same with one broker, whose clients use TLS
 //	bench compare -crowds        the same with one broker and many small clients
+//	bench clouddisk              how much of an emulated network disk producers get, on XFS and ext4, beside Kafka
 //	bench failover [-runs N]     stop, kill or suspend a broker while all partitions are written to, and print the longest pause
 //	bench libraries [-silent]    the same pause for producers and groups of Java, librdkafka and franz-go, at their defaults
 //	bench sick                   make one node of three slow, and print when producers have their usual latency again
@@ -59,10 +60,10 @@ func main() {
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand,
 		"shares": sharesCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand,
 		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "sick": sickCommand, "flood": floodCommand,
-		"libraries": librariesCommand, "franz-go": franzCommand, "headline": headlineCommand, "perf-test": perfTestCommand, "transact": transactCommand,
+		"libraries": librariesCommand, "franz-go": franzCommand, "headline": headlineCommand, "perf-test": perfTestCommand, "transact": transactCommand, "clouddisk": cloudDiskCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|failover|libraries|sick|flood|footprint|idle|growth|shares|backup|tiering|schemas [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|sick|flood|footprint|idle|growth|shares|backup|tiering|schemas [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

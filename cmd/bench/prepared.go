@@ -66,6 +66,11 @@ func (c *preparedConn) exchange(request []byte) ([]byte, error) {
 	if _, err := c.conn.Write(request); err != nil {
 		return nil, err
 	}
+	return c.receive()
+}
+
+// receive returns the body of the next response, which is valid until the next call.
+func (c *preparedConn) receive() ([]byte, error) {
 	head, err := c.reader.Peek(8)
 	if err != nil {
 		return nil, err
@@ -81,10 +86,19 @@ func errorAt(b []byte) error { return kerr.ErrorForCode(int16(binary.BigEndian.U
 
 // batchOfOne returns a batch with one record.
 func batchOfOne(value []byte, producer int64, epoch int16, sequence int32) []byte {
-	record := kmsg.Record{Value: value}
-	record.Length = int32(len(record.AppendTo(nil)) - 1) // without the one byte of the length 0
+	return batchOf([]kmsg.Record{{Value: value}}, producer, epoch, sequence)
+}
+
+func batchOf(records []kmsg.Record, producer int64, epoch int16, sequence int32) []byte {
+	var encoded []byte
+	for i, record := range records {
+		record.OffsetDelta = int32(i)
+		record.Length = int32(len(record.AppendTo(nil)) - 1) // without the one byte of the length 0
+		encoded = record.AppendTo(encoded)
+	}
 	now := time.Now().UnixMilli()
-	header := kmsg.RecordBatch{PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: producer, ProducerEpoch: epoch, FirstSequence: sequence, NumRecords: 1, Records: record.AppendTo(nil)}
+	header := kmsg.RecordBatch{PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: producer, ProducerEpoch: epoch, FirstSequence: sequence, NumRecords: int32(len(records)), Records: encoded}
+	header.LastOffsetDelta = header.NumRecords - 1
 	batch := header.AppendTo(nil)
 	binary.BigEndian.PutUint32(batch[8:], uint32(len(batch)-12))
 	binary.BigEndian.PutUint32(batch[17:], crc32.Checksum(batch[21:], crc32.MakeTable(crc32.Castagnoli)))

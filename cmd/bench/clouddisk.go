@@ -1,0 +1,178 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/clouddisk"
+)
+
+const cloudMethod = `Each broker has an emulated network disk, which shares this machine with the brokers and the clients. A cell has the median of its runs, and their range.
+Producers send prepared requests with acks=all, and records of 1 KiB. kraftgo syncs before it acknowledges. Kafka does not, and its dirty pages are limited.
+The programs take turns. They warm up on unthrottled disks. Between runs the disks are synced, and their page cache is dropped.
+The share of the disk counts produced and consumed bytes. Bytes per byte and I/Os per MB count writes. With three brokers they are means of the disks.
+What a run has left dirty is written after it, and is in no other figure. Broker CPU is that of all brokers, in % of a core.
+`
+
+// cloudBench has the flags and the results of 'bench clouddisk'.
+type cloudBench struct {
+	programs, fileSystems   []string
+	rows                    []cloudRow
+	speed                   clouddisk.Speed
+	runs                    int
+	length, leadIn          time.Duration
+	kafkaWarmUp             time.Duration
+	kafkaDirtyMiB, dirtyMiB int
+	settings, kafkaSettings []string
+	script                  string
+	printsLogs              bool
+	ballast                 *ballast
+	table                   cloudTable
+}
+
+// cloudDiskCommand measures how much of an emulated network disk each program gets.
+func cloudDiskCommand(args []string) (err error) {
+	var b cloudBench
+	if err := b.parse(args); err != nil {
+		return err
+	}
+	if err := b.check(); err != nil {
+		return err
+	}
+	if b.ballast != nil {
+		defer b.ballast.remove()
+	}
+	fmt.Print(cloudMethod)
+	if err := printDiskSpeed(clouddisk.Config{Speed: b.speed, FileSystem: b.fileSystems[0]}); err != nil {
+		return err
+	}
+	for _, fileSystem := range b.fileSystems {
+		for _, brokers := range []int{1, 3} { // a failed part does not cost the figures of the others
+			err = errors.Join(err, b.measureRows(fileSystem, brokers))
+		}
+	}
+	if len(b.table) > 0 {
+		fmt.Print("\n", b.table.markdown())
+	}
+	return err
+}
+
+func (b *cloudBench) parse(args []string) error {
+	var names []string
+	for _, row := range cloudRows {
+		names = append(names, row.name)
+	}
+	appendTo := func(list *[]string) func(string) error {
+		return func(setting string) error {
+			*list = append(*list, setting)
+			return nil
+		}
+	}
+	flags := flag.NewFlagSet("clouddisk", flag.ContinueOnError)
+	programs := flags.String("programs", "bin/kraftgo,kafka", "paths of kraftgo binaries, and the word kafka, with commas between them")
+	rows := flags.String("rows", strings.Join(names, ","), "the loads, with commas between them")
+	fileSystems := flags.String("fs", "xfs,ext4", "the file systems, with commas between them")
+	flags.IntVar(&b.runs, "runs", 3, "how often each program runs each load")
+	seconds := flags.Float64("seconds", 3, "how long a run is measured; with three brokers at least "+demotionTime.String())
+	flags.DurationVar(&b.leadIn, "lead-in", time.Second, "how long a load runs on the throttled disk before it is measured")
+	flags.Float64Var(&b.speed.MBPerSecond, "mbps", clouddisk.GP3.MBPerSecond, "throughput of a disk in MB/s")
+	flags.Float64Var(&b.speed.IOPS, "iops", clouddisk.GP3.IOPS, "I/Os per second of a disk")
+	flags.DurationVar(&b.speed.Latency, "latency", clouddisk.GP3.Latency, "latency of a small I/O")
+	flags.Func("set", "a setting `KEY=VALUE` of kraftgo; can be repeated", appendTo(&b.settings))
+	flags.Func("kafka-set", "a setting `KEY=VALUE` of Kafka; can be repeated", appendTo(&b.kafkaSettings))
+	flags.IntVar(&b.dirtyMiB, "dirty", 0, "limit of the dirty pages of each disk of kraftgo, in MiB; 0: that of the machine")
+	flags.IntVar(&b.kafkaDirtyMiB, "kafka-dirty", 64, "the same for Kafka")
+	flags.DurationVar(&b.kafkaWarmUp, "kafka-warm-up", 30*time.Second, "how long Kafka runs the loads before the first is measured, per broker")
+	flags.StringVar(&b.script, "peer", "cluster/e2e/peer", "path of the script that fetches Apache Kafka")
+	flags.BoolVar(&b.printsLogs, "logs", false, "print the warnings of the brokers, also if nothing has failed")
+	fillsMemory := flags.Bool("ballast", false, "fill free memory with the pages of a file before each run, so that no broker pays for fresh memory")
+	flags.Usage = func() {
+		fmt.Fprint(flags.Output(), cloudMethod, "\n")
+		for _, row := range cloudRows {
+			fmt.Fprintf(flags.Output(), "  %-9s %s\n", row.name, row.label)
+		}
+		fmt.Fprintln(flags.Output())
+		flags.PrintDefaults()
+	}
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if flags.NArg() > 0 {
+		return fmt.Errorf("%q is no flag; put commas between the items of a list", flags.Arg(0))
+	}
+	if err := checkChoices(*rows, names...); err != nil {
+		return fmt.Errorf("-rows: %w", err)
+	}
+	for name := range strings.SplitSeq(*rows, ",") {
+		b.rows = append(b.rows, cloudRows[slices.Index(names, name)])
+	}
+	b.programs = strings.Split(*programs, ",")
+	b.fileSystems = strings.Split(*fileSystems, ",")
+	b.length = time.Duration(*seconds * float64(time.Second))
+	if *fillsMemory {
+		b.ballast = &ballast{}
+	}
+	return nil
+}
+
+// check refuses what would otherwise fail only minutes later.
+func (b *cloudBench) check() error {
+	if b.runs < 1 || b.length <= 0 {
+		return errors.New("-runs and -seconds must be above 0")
+	}
+	for _, fileSystem := range b.fileSystems {
+		if err := (clouddisk.Config{Speed: b.speed, FileSystem: fileSystem}).Check(); err != nil {
+			return err
+		}
+	}
+	for _, program := range b.programs {
+		if program == "kafka" {
+			if err := run(b.script, "get"); err != nil {
+				return fmt.Errorf("fetch Kafka with the script of -peer: %w", err)
+			}
+		} else if _, err := exec.LookPath(program); err != nil {
+			return fmt.Errorf("%w; give -programs the paths of kraftgo binaries, or the word kafka", err)
+		}
+	}
+	return nil
+}
+
+// measureRows starts each program once, and measures the rows that have that many brokers.
+func (b *cloudBench) measureRows(fileSystem string, brokers int) (err error) {
+	rows := slices.DeleteFunc(slices.Clone(b.rows), func(r cloudRow) bool { return r.brokers != brokers })
+	if len(rows) == 0 {
+		return nil
+	}
+	var clusters []*cloudCluster
+	for _, program := range b.programs {
+		c := &cloudCluster{bench: b, broker: broker{name: program}}
+		defer func() { err = errors.Join(err, c.remove(b.printsLogs || err != nil)) }()
+		if err := c.start(fileSystem, brokers); err != nil {
+			return fmt.Errorf("start %s on %s: %w", program, fileSystem, err)
+		}
+		if err := c.warmUp(rows); err != nil {
+			return fmt.Errorf("warm up %s on %s: %w", program, fileSystem, err)
+		}
+		clusters = append(clusters, c)
+	}
+	for range b.runs {
+		for _, row := range rows {
+			for _, c := range clusters {
+				figures, err := c.measure(row)
+				if err != nil {
+					return fmt.Errorf("%s with %s on %s: %w", row.name, c.name, fileSystem, err)
+				}
+				fmt.Fprintln(os.Stderr, time.Now().Format(time.TimeOnly), fileSystem, row.name, c.name+":", figures)
+				b.table.add(cloudKey{fileSystem, row.label, c.name}, figures)
+			}
+		}
+		slices.Reverse(clusters)
+	}
+	return nil
+}

@@ -1,0 +1,176 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/clouddisk"
+)
+
+const (
+	// demotionTime is the shortest run that can show a demotion, which takes five slow seconds.
+	demotionTime = 8 * time.Second
+	// minAvailableBytes is the memory without which no run begins, since the disks are in memory.
+	minAvailableBytes = 1 << 30
+)
+
+// warmUp creates the topics, and runs the loads on the unthrottled disks.
+func (c *cloudCluster) warmUp(rows []cloudRow) error {
+	runBytes := int64(c.bench.speed.MBPerSecond * 1e6 * (c.bench.leadIn + c.bench.length).Seconds())
+	for _, row := range rows {
+		if row.hasConsumer {
+			// The backlog is more than the disk can read in a run.
+			if err := c.fill(backlogRow, runBytes+runBytes/10, nodeLimit); err != nil {
+				return err
+			}
+		}
+		// kraftgo creates the files of its write-ahead log as it needs them, and reuses them from then on.
+		bytes, limit := runBytes, 1500*time.Millisecond
+		if c.isKafka() {
+			// The compilers of the JVMs share the cores.
+			bytes, limit = math.MaxInt64, c.bench.kafkaWarmUp*time.Duration(row.brokers)/time.Duration(len(rows))
+		}
+		if err := c.fill(row, bytes, limit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill runs a load until it has produced that many bytes, or until the time limit.
+func (c *cloudCluster) fill(row cloudRow, bytes int64, limit time.Duration) error {
+	if err := c.createTopic(row); err != nil {
+		return err
+	}
+	l, err := c.startLoad(row)
+	if err != nil {
+		return err
+	}
+	for end := time.Now().Add(limit); time.Now().Before(end) && l.snapshot().producedBytes < bytes && !l.isStopping.Load(); {
+		pause(10 * time.Millisecond)
+	}
+	return errors.Join(l.stop(), c.settle())
+}
+
+func (c *cloudCluster) startLoad(row cloudRow) (*cloudLoad, error) {
+	available, memoryErr := memory("MemAvailable")
+	leaders, err := c.leaders(row.name)
+	if err := errors.Join(memoryErr, err); err != nil {
+		return nil, err
+	}
+	if available < minAvailableBytes {
+		return nil, fmt.Errorf("only %d MiB of memory are left for the disks; choose fewer -rows, -runs or -seconds", available>>20)
+	}
+	return startCloudLoad(row, leaders), nil
+}
+
+// settle lets the unthrottled disks take all that a load has left, and empties their page cache.
+func (c *cloudCluster) settle() error {
+	const quietTime, quietBytes = 200 * time.Millisecond, 256 << 10
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
+		syncErr := c.onDisks((*clouddisk.Disk).Sync)
+		before, beforeErr := c.diskCounters()
+		pause(quietTime)
+		after, afterErr := c.diskCounters()
+		if err := errors.Join(syncErr, beforeErr, afterErr); err != nil {
+			return err
+		}
+		if after.WrittenBytes-before.WrittenBytes <= quietBytes {
+			return c.onDisks((*clouddisk.Disk).DropCache)
+		}
+	}
+	return errors.New("the brokers still write a minute after the end of the load")
+}
+
+// diskCounters returns the sums over the disks.
+func (c *cloudCluster) diskCounters() (sum clouddisk.Counters, err error) {
+	err = c.onDisks(func(d *clouddisk.Disk) error {
+		counters, err := d.Counters()
+		sum.Writes += counters.Writes
+		sum.WrittenBytes += counters.WrittenBytes
+		sum.ReadBytes += counters.ReadBytes
+		return err
+	})
+	return sum, err
+}
+
+// cloudSample has all totals at one moment.
+type cloudSample struct {
+	cloudTally
+	clouddisk.Counters
+	at         time.Time
+	cpuSeconds float64
+	machine    cpuTimes
+}
+
+func (c *cloudCluster) sample(l *cloudLoad) (cloudSample, error) {
+	counters, diskErr := c.diskCounters()
+	cpu, cpuErr := c.cpu()
+	machine, machineErr := readCPUTimes()
+	return cloudSample{l.snapshot(), counters, time.Now(), cpu, machine}, errors.Join(diskErr, cpuErr, machineErr)
+}
+
+// measure makes one run on the throttled disks.
+func (c *cloudCluster) measure(row cloudRow) (cloudFigures, error) {
+	length := c.bench.length
+	if row.brokers > 1 {
+		length = max(length, demotionTime)
+	}
+	if err := errors.Join(c.bench.ballast.fill(), c.onDisks((*clouddisk.Disk).Throttle)); err != nil {
+		return nil, err
+	}
+	l, err := c.startLoad(row)
+	if err != nil {
+		return nil, err
+	}
+	pause(c.bench.leadIn)
+	before, beforeErr := c.sample(l)
+	pause(length)
+	after, afterErr := c.sample(l)
+	l.isStopping.Store(true)
+	if err := errors.Join(beforeErr, afterErr, c.onDisks((*clouddisk.Disk).Unthrottle), l.stop(), c.settle()); err != nil {
+		return nil, err
+	}
+	settled, settledErr := c.diskCounters()
+	demotions, demotionsErr := c.countDemotions()
+
+	f := row.figures(before, after, c.bench.speed)
+	f[leftDirty] = float64(settled.WrittenBytes-after.WrittenBytes) / 1e6 / float64(row.brokers)
+	if row.brokers > 1 && !c.isKafka() {
+		f[demotionsSoFar] = float64(demotions)
+	}
+	return f, errors.Join(settledErr, demotionsErr)
+}
+
+// figures returns what happened between two samples.
+func (r cloudRow) figures(before, after cloudSample, speed clouddisk.Speed) cloudFigures {
+	seconds := after.at.Sub(before.at).Seconds()
+	producedMB := float64(after.producedBytes-before.producedBytes) / 1e6
+	consumedMB := float64(after.consumedBytes-before.consumedBytes) / 1e6
+	latencies := after.latencies[len(before.latencies):]
+	f := cloudFigures{
+		producedRate: producedMB / seconds,
+		diskShare:    100 * (producedMB + consumedMB) / seconds / speed.MBPerSecond,
+		requestRate:  float64(len(latencies)) / seconds,
+		brokerCPU:    100 * (after.cpuSeconds - before.cpuSeconds) / seconds,
+		stolenCPU:    100 * (after.machine.stolen - before.machine.stolen) / (after.machine.all - before.machine.all),
+	}
+	if producedMB > 0 {
+		replicatedMB := producedMB * float64(r.brokers)
+		f[bytesPerByte] = float64(after.WrittenBytes-before.WrittenBytes) / 1e6 / replicatedMB
+		f[iosPerMB] = float64(after.Writes-before.Writes) / replicatedMB
+		var percentiles result
+		percentiles.setPercentiles(latencies)
+		f[medianLatency], f[tailLatency] = percentiles.P50, percentiles.P99
+	}
+	if r.hasConsumer {
+		f[consumedRate] = consumedMB / seconds
+		f[diskReadRate] = float64(after.ReadBytes-before.ReadBytes) / 1e6 / seconds
+	}
+	if after.refusedBatches > 0 {
+		f[refusedBatches] = float64(after.refusedBatches)
+	}
+	return f
+}
