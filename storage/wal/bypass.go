@@ -53,6 +53,13 @@ func (c *Client) setBypassedLocked(n int64) {
 }
 
 func (c *Client) addBacklogLocked(n int64) {
+	l := c.log
+	switch {
+	case n > 0 && l.mu.backlog == 0:
+		l.mu.disk = l.mu.disk.afterIdle(time.Since(l.mu.idleSince))
+	case n < 0 && l.mu.backlog+n == 0:
+		l.mu.idleSince = time.Now()
+	}
 	c.backlog.Add(n)
-	c.log.mu.backlog += n
+	l.mu.backlog += n
 }

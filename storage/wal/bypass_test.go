@@ -28,11 +28,14 @@ func TestTheBacklogLimitFollowsTheDisk(t *testing.T) {
 		"twenty times slower": {20 * time.Millisecond, 5e6, 300e3, true},
 		"a fast volume":       {time.Millisecond, 1000e6, maxBacklog, true},
 		"a crowded volume":    {time.Millisecond, 1e6, minBacklog, true},
-		"a local SSD":         {50 * time.Microsecond, 2000e6, 300e3, false},
+		"a local SSD":         {50 * time.Microsecond, 2000e6, maxBacklog, false},
 	} {
 		m := measuredDisk(c.latency, c.rate)
 		if got := m.backlogLimit(m.measuredAt); got < c.limit*99/100 || got > c.limit*101/100 || m.gainsByOverlap() != c.overlaps {
 			t.Errorf("%s: the limit is %d, and writes overlap: %t; want %d and %t", name, got, m.gainsByOverlap(), c.limit, c.overlaps)
+		}
+		if m.afterIdle(c.latency/2) != m || m.afterIdle(time.Second).backlogLimit(m.measuredAt) != maxBacklog {
+			t.Errorf("%s: want the same limit after a short pause, and the highest after a long one", name)
 		}
 		if got := m.backlogLimit(m.measuredAt.Add(time.Minute)); got != maxBacklog {
 			t.Errorf("%s: after a minute without writes the limit is %d, want the highest", name, got)

@@ -10,7 +10,7 @@ import (
 // Its methods are pure functions.
 type diskModel struct {
 	latency time.Duration
-	// load is the time to transfer maxBacklog bytes, as a multiple of syncPenalty latencies.
+	// load is the time to transfer maxBacklog bytes, as a multiple of syncPenalty.
 	load       float64
 	measuredAt time.Time // of load
 }
@@ -19,9 +19,6 @@ type diskModel struct {
 var unmeasuredDisk = diskModel{latency: time.Millisecond, load: 1}
 
 const (
-	// syncPenalty is how many latencies longer a sync of a segment takes than a write of a group. It
-	// waits for the journal of the file system, and for a part of the sync before it.
-	syncPenalty = 3
 	// These bound backlogLimit, so that a wrong measurement does little harm.
 	minBacklog, maxBacklog = 128 << 10, 1 << 20
 	// While logs bypass the write-ahead log, nothing measures the load. So it fades, and a disk that
@@ -53,7 +50,7 @@ func (m diskModel) after(s writeSample) diskModel {
 	}
 	if s.inFlight > minBacklog/2 {
 		const maxLoad = maxBacklog / minBacklog
-		penalties := float64(s.took-m.latency) / float64(syncPenalty*m.latency)
+		penalties := float64(s.took-m.latency) / float64(m.syncPenalty())
 		measured := min(max(penalties*maxBacklog/float64(s.inFlight), 1), maxLoad)
 		m.load, m.measuredAt = m.loadAt(s.begun), s.begun
 		m.load += (measured - m.load) / smoothing
@@ -61,12 +58,26 @@ func (m diskModel) after(s writeSample) diskModel {
 	return m
 }
 
+// afterIdle returns the model after a time in which no byte has waited. Writes also look slow when
+// the CPU is the limit, but then the disk has such pauses. One as short as a round trip says nothing.
+func (m diskModel) afterIdle(pause time.Duration) diskModel {
+	if spare := pause - m.latency; spare > 0 && m.load > 1 {
+		m.load *= math.Exp2(-float64(spare) / float64(m.syncPenalty()))
+	}
+	return m
+}
+
+// syncPenalty returns how much more syncs of segments cost than a write of a group. They wait for the
+// journal of the file system, and for a part of the sync before them. The lower bound stands for their
+// CPU time, which is the same on a fast disk.
+func (m diskModel) syncPenalty() time.Duration { return 3 * max(m.latency, time.Millisecond) }
+
 func (m diskModel) loadAt(now time.Time) float64 {
 	age := max(now.Sub(m.measuredAt), 0)
 	return max(m.load*math.Exp2(-age.Seconds()/loadHalfLife.Seconds()), 1)
 }
 
-// backlogLimit returns how many bytes the disk transfers within syncPenalty latencies. If more wait,
+// backlogLimit returns how many bytes the disk transfers within syncPenalty. If more wait,
 // syncs of their segments make them durable sooner than the write-ahead log does.
 func (m diskModel) backlogLimit(now time.Time) int64 { return int64(maxBacklog / m.loadAt(now)) }
 

@@ -111,7 +111,8 @@ type Log struct {
 		groupLimit int // maximum size of a group
 
 		disk          diskModel
-		backlog       int64 // of all clients
+		backlog       int64     // of all clients
+		idleSince     time.Time // when backlog last fell to 0
 		bytesInFlight int64
 	}
 }
