@@ -9,6 +9,8 @@ const (
 	// minBypassBytes is the backlog of a log up to which a second write of it costs less than the I/Os
 	// of a sync. A basic cloud volume transfers 41 KiB for each I/O that it allows.
 	minBypassBytes = 48 << 10
+	// Above minLoneBytes, one append is enough, since no sync can then have less.
+	minLoneBytes = 32 << 10
 	// fullSyncBytes is the backlog of a log that fills the largest I/O of such a volume. Above it, a
 	// sync is efficient on any disk. It also limits the copy into a group, for which all logs wait.
 	fullSyncBytes = 256 << 10
@@ -19,13 +21,13 @@ const (
 func (c *Client) ShouldBypass(n int64) bool {
 	l := c.log
 	own := c.backlog.Load() + n
-	if own <= minBypassBytes && c.bypassUntil.IsZero() {
+	if own <= minLoneBytes && c.bypassUntil.IsZero() {
 		return false // small appends need neither the lock nor the clock
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	if isWorthASync(own, l.mu.backlog+n, l.mu.disk.backlogLimit(now)) {
+	if isWorthASync(n, own, l.mu.backlog+n, l.mu.disk.backlogLimit(now)) {
 		c.bypassUntil = now.Add(l.mu.disk.bypassTime())
 	} else if now.After(c.bypassUntil) {
 		c.bypassUntil = time.Time{}
@@ -33,9 +35,10 @@ func (c *Client) ShouldBypass(n int64) bool {
 	return !c.bypassUntil.IsZero()
 }
 
-// isWorthASync decides by the backlog of a log, that of all logs, and diskModel.backlogLimit.
-func isWorthASync(own, all, limit int64) bool {
-	return own > fullSyncBytes || own > minBypassBytes && all > limit
+// isWorthASync decides by the size of an append, the backlog of its log, that of all logs, and
+// diskModel.backlogLimit.
+func isWorthASync(n, own, all, limit int64) bool {
+	return own > fullSyncBytes || (own > minBypassBytes || n > minLoneBytes) && all > limit
 }
 
 // SetBypassed reports how many bytes wait for a sync of the partition's own file.

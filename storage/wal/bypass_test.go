@@ -66,6 +66,8 @@ func TestOnlyBusyLogsOfABusyDiskBypass(t *testing.T) {
 		check("between two bursts", 1, true)
 		<-time.After(time.Second)
 		check("after the bursts", 16<<10, false)
+		check("beside a busy log", 40<<10, true)
+		<-time.After(time.Second)
 		other.Close()
 		check("after the busy log was closed", 200<<10, false)
 		check("on an idle disk", 1<<20, true)
