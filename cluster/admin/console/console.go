@@ -77,7 +77,7 @@ const (
 )
 
 // maxSearches leaves half of the processors to the broker. A search keeps one busy.
-func maxSearches() int { return min(max(runtime.GOMAXPROCS(0)/2, 1), 4) }
+var maxSearches = min(max(runtime.GOMAXPROCS(0)/2, 1), 4)
 
 // Console is an [http.Handler]. Until its first request it has no goroutine and no connection.
 type Console struct {
@@ -119,7 +119,7 @@ func New(o Options) (*Console, error) {
 		o.Hosts = append(o.Hosts, o.URL.Hostname())
 	}
 	c := &Console{
-		opts: o, configured: configured, pages: make(turns, maxPages), reads: make(turns, maxReads), searches: make(turns, maxSearches()),
+		opts: o, configured: configured, pages: make(turns, maxPages), reads: make(turns, maxReads), searches: make(turns, maxSearches),
 		exports: make(turns, maxExports), measurements: make(turns, 1), logins: loginLimits{running: make(turns, maxLogins)},
 	}
 	c.signOns = signOns{key: rand.Text(), running: make(turns, maxSignOns)}

@@ -55,10 +55,13 @@ type passwords struct {
 	verified map[[sha256.Size]byte]struct{}
 }
 
+// maxDeriving is fixed at the start of the process, before it has spare processors.
+var maxDeriving = max(1, runtime.GOMAXPROCS(0)/2)
+
 func newPasswords(sources Sources) *passwords {
 	return &passwords{
 		sources: sources, unknown: newUnknownUsers(sources.Secret), hashKey: randomBytes(32),
-		deriving: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), verified: map[[sha256.Size]byte]struct{}{},
+		deriving: make(chan struct{}, maxDeriving), verified: map[[sha256.Size]byte]struct{}{},
 	}
 }
 
