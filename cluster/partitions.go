@@ -97,6 +97,9 @@ func (n *Node) openStorage() error {
 	}
 	n.partitions.storage = s
 	n.partitions.lossy.Store(report.Lossy)
+	for _, damage := range report.WALDamage {
+		n.log.Error("the write-ahead log was corrupt: check the disk, and see 'A power cut' in 'kraftgo manual repair'", "file", damage.File, "from", damage.From, "to", damage.To)
+	}
 	if report.Restored > 0 {
 		n.log.Info("records restored from the write-ahead log", "bytes", report.Restored)
 	}

@@ -134,13 +134,15 @@ func (d *Disk) open() (r Report, err error) {
 	if err := d.findAside(); err != nil {
 		return r, err
 	}
-	var suspects map[wire.TopicIDPartition]bool
 	if !r.Clean {
 		// A killed process may have removed the limit of a recovery point, and not synced that.
 		if err := d.offsets.sync(); err != nil {
 			return r, fmt.Errorf("sync %s: %w", format.SlotsFile, err)
 		}
-		if r.Restored, suspects, err = d.recoverWAL(r.Lossy); err != nil {
+		if r.WALDamage, err = wal.FindDamage(fsys, dir, d.uuid); err != nil {
+			return r, fmt.Errorf("check the write-ahead log: %w", err)
+		}
+		if r.Restored, err = d.restore(len(r.WALDamage) > 0); err != nil {
 			return r, err
 		}
 	}
@@ -158,7 +160,7 @@ func (d *Disk) open() (r Report, err error) {
 		if r.Replicas, err = d.openAll(r.Clean); err != nil {
 			return err
 		}
-		return d.suspectAfterWALDamage(suspects, r.Replicas)
+		return d.suspectAfterWALDamage(&r)
 	}
 	if r.Clean { // openAll writes nothing then
 		err = open()

@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -170,7 +171,8 @@ type Report struct {
 	// Lossy means that unsynced records may be lost: the last shutdown was not clean, and since
 	// then the machine was restarted, or the disk had failed. It stays true at every Open until
 	// [Disk.ClearLossMarker] was called.
-	Lossy    bool
-	Restored int64 // bytes that only the write-ahead log had, and that were copied into the logs
-	Replicas map[wire.TopicIDPartition]storage.OpenReport
+	Lossy     bool
+	Restored  int64 // bytes that only the write-ahead log had, and that were copied into the logs
+	WALDamage []wal.Damage
+	Replicas  map[wire.TopicIDPartition]storage.OpenReport
 }

@@ -19,6 +19,9 @@ import (
 type restorer struct {
 	d           *Disk
 	dirNameUses map[string]int // how many replicas of the manifest have this directory name
+	// fillsOnly keeps all bytes that the segments have. In a corrupt write-ahead log, an entry may
+	// have lost its void.
+	fillsOnly bool
 
 	// No other lock is taken while mu is locked.
 	mu struct {
@@ -52,27 +55,15 @@ type segmentEntries struct {
 	entries []wal.Entry
 }
 
-// recoverWAL calls restore. If the write-ahead log is corrupt, it also returns the replicas that may
-// lack acknowledged records. The parameter isLossy is [Report.Lossy].
-func (d *Disk) recoverWAL(isLossy bool) (restored int64, suspects map[wire.TopicIDPartition]bool, _ error) {
-	damage, logs, err := wal.FindDamage(d.options.FS, d.options.Dir, d.uuid)
-	switch {
-	case err != nil:
-		return 0, nil, fmt.Errorf("check the write-ahead log: %w", err)
-	case len(damage) > 0 && !isLossy:
-		// The page cache has kept all records. Entries could only do harm, if their void is unreadable.
-		return 0, nil, nil
-	case len(damage) > 0:
-		suspects = logs
+// suspectAfterWALDamage marks all replicas that have files, also in the report, if a corrupt
+// write-ahead log was needed. Nothing says whose records the damaged groups had.
+func (d *Disk) suspectAfterWALDamage(r *Report) error {
+	// Restored bytes show a lost page cache also without a reboot, as on a volume that was attached again.
+	if len(r.WALDamage) == 0 || !r.Lossy && r.Restored == 0 {
+		return nil
 	}
-	restored, err = d.restore()
-	return restored, suspects, err
-}
-
-// suspectAfterWALDamage marks the replicas that recoverWAL has returned, also in their reports.
-func (d *Disk) suspectAfterWALDamage(suspects map[wire.TopicIDPartition]bool, reports map[wire.TopicIDPartition]storage.OpenReport) error {
-	for key, report := range reports {
-		if !suspects[key] {
+	for key, report := range r.Replicas {
+		if !d.manifest.entries[key].hadFiles {
 			continue
 		}
 		log := d.Log(key)
@@ -80,7 +71,7 @@ func (d *Disk) suspectAfterWALDamage(suspects map[wire.TopicIDPartition]bool, re
 			return err
 		}
 		report.Suspect = log.Suspect()
-		reports[key] = report
+		r.Replicas[key] = report
 	}
 	return nil
 }
@@ -91,8 +82,8 @@ func (d *Disk) suspectAfterWALDamage(suspects map[wire.TopicIDPartition]bool, re
 //
 // restore runs before the logs are opened. So a log finds its records in its own files, as if it
 // had synced these files itself.
-func (d *Disk) restore() (int64, error) {
-	r := restorer{d: d, dirNameUses: map[string]int{}}
+func (d *Disk) restore(isCorrupt bool) (int64, error) {
+	r := restorer{d: d, fillsOnly: isCorrupt, dirNameUses: map[string]int{}}
 	r.mu.segments, r.mu.ownsDir = map[segmentKey]segmentState{}, map[wire.TopicIDPartition]bool{}
 	for _, e := range d.manifest.entries {
 		r.dirNameUses[e.DirName()]++
@@ -138,7 +129,7 @@ func (r *restorer) writeMissing(p segmentEntries) error {
 	}
 	newState, written := segmentSkipped, int64(0)
 	if f != nil {
-		newState, written, err = restoreSegment(f, p.entries)
+		newState, written, err = restoreSegment(f, p.entries, r.fillsOnly)
 		err = errors.Join(err, f.Close())
 	}
 	r.mu.Lock()
@@ -152,7 +143,7 @@ func (r *restorer) writeMissing(p segmentEntries) error {
 const maxReadBytes = 1 << 20
 
 // restoreSegment writes to f, a segment's file, the entries that are not in it.
-func restoreSegment(f vfs.File, entries []wal.Entry) (state segmentState, written int64, err error) {
+func restoreSegment(f vfs.File, entries []wal.Entry, fillsOnly bool) (state segmentState, written int64, err error) {
 	size, err := f.Size()
 	if err != nil {
 		return state, 0, err
@@ -179,6 +170,9 @@ func restoreSegment(f vfs.File, entries []wal.Entry) (state segmentState, writte
 			if at+length <= have && bytes.Equal(buf[at:at+length], e.Bytes) {
 				continue
 			}
+			if fillsOnly && !isTornCopy(buf[min(at, have):min(at+length, have)], e.Bytes) {
+				return segmentSkipped, written, f.Sync()
+			}
 			if _, err := f.WriteAt(e.Bytes, e.Position); err != nil {
 				return state, written, err
 			}
@@ -187,6 +181,16 @@ func restoreSegment(f vfs.File, entries []wal.Entry) (state segmentState, writte
 		size, entries = max(size, to), entries[n:]
 	}
 	return state, written, nil
+}
+
+// isTornCopy reports whether each stored byte is the original one, or was never written.
+func isTornCopy(stored, original []byte) bool {
+	for i, b := range stored {
+		if b != 0 && b != original[i] {
+			return false
+		}
+	}
+	return true
 }
 
 // countContiguous returns how many of the first entries follow each other in the file without a

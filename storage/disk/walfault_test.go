@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"runtime"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -145,9 +146,10 @@ func TestWALWithAFaultAnywhere(t *testing.T) {
 	}
 }
 
-// A corrupt group hides those behind it. That matters only if the page cache is lost too, and only to
-// the replicas that have used the write-ahead log.
-func TestACorruptWALMakesItsReplicasSuspect(t *testing.T) {
+// The corrupt group has the only entry of a quiet replica, and hides a void of another. That matters
+// only if the page cache is lost too.
+func TestACorruptWALMakesAllReplicasSuspect(t *testing.T) {
+	const name = "/d/kraftgo.wal.1"
 	m := newFS(t)
 	h := newHooked(m)
 	o := walOptions(h)
@@ -158,21 +160,27 @@ func TestACorruptWALMakesItsReplicasSuspect(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := d.Log(firstReplica.Key())
-	for range 3 {
-		appendThroughWAL(t, h, l)
+	appendThroughWAL(t, h, l)
+	appendThroughWAL(t, h, d.Log(secondReplica.Key()))
+	content, readErr := vfs.ReadFile(m, name, 1<<20)
+	if _, err := l.Truncate(l.End() - 1); err != nil || readErr != nil {
+		t.Fatal(err, readErr)
 	}
+	appendNumbered(t, l, 50)
+	waitDurable(t, l)
 	for boot, want := range map[string]bool{o.BootID(): false, "another": true} {
 		o := walOptions(m.Copy())
 		o.BootID = func() string { return boot }
-		f, err := o.FS.Open("/d/kraftgo.wal.1")
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _ = f.WriteAt([]byte("rot"), vfs.DirectBlockBytes+100)
+		f, _ := o.FS.Open(name)
+		_, _ = f.WriteAt([]byte("rot"), int64(strings.LastIndex(string(content), "KGWL"))+100)
 		after, report := mustOpen(t, o)
-		used, idle := report.Replicas[firstReplica.Key()].Suspect, report.Replicas[secondReplica.Key()].Suspect
-		if used != "" != want || idle != "" || after.Log(firstReplica.Key()).End() != l.End() {
-			t.Errorf("boot %s: the replicas are suspect for %q and %q; want the first suspect: %t, and all its records", boot, used, idle, want)
+		if len(report.WALDamage) != 1 || report.Restored > 0 {
+			t.Errorf("boot %s: the damage is %v, and %d bytes were overwritten; want one range, and none", boot, report.WALDamage, report.Restored)
+		}
+		for key, r := range report.Replicas {
+			if r.Suspect != "" != want {
+				t.Errorf("boot %s: %v is suspect for %q, want suspect: %t", boot, key, r.Suspect, want)
+			}
 		}
 		after.Close()
 	}

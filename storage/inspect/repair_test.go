@@ -336,8 +336,8 @@ func TestRepairKeepsAnUnreadableMark(t *testing.T) {
 	t.Fatal("the repair was not complete after 20 operations")
 }
 
-// A repair applies the valid groups of a damaged write-ahead log, and keeps a copy of the damaged
-// file.
+// A repair keeps a copy of a corrupt write-ahead log, and leaves it to the start. Otherwise the replicas
+// would not be suspect.
 func TestRepairOfTheWriteAheadLog(t *testing.T) {
 	fsys, name, second := threeGroups(t)
 	overwrite(t, fsys, name, second.from+100, 0xee, 0xee)
@@ -346,11 +346,15 @@ func TestRepairOfTheWriteAheadLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := consume(t, fsys, false)
-	repairAll(t, fsys, false)
-	if !hasCopy(t, fsys, damaged) {
-		t.Error("the damaged file of the write-ahead log is gone; want a copy")
+	r := openTestRepair(t, fsys)
+	plans, _, err := r.Plan(nil, CheckOptions{})
+	if err = errors.Join(err, r.Run(plans, false, func(Repaired) {})); !errors.Is(err, errCorruptWAL) {
+		t.Errorf("the repair returned %v, want that it asks for a start", err)
 	}
-	mustBeRepaired(t, fsys, 15)
+	r.Close()
+	if _, err := fsys.Stat(name); err != nil || !hasCopy(t, fsys, damaged) {
+		t.Errorf("the damaged file of the write-ahead log is gone (%v); want it, and a copy", err)
+	}
 	if got := consume(t, fsys, false); !maps.Equal(got, before) {
 		t.Errorf("consumers get %v; want %v", got, before)
 	}

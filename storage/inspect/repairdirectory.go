@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -50,7 +51,7 @@ func (r *Repair) repairDirectory(p *Plan) (Repaired, error) {
 				err = r.writeSlot(f.From, make([]byte, format.SlotSize))
 			}
 		case strings.HasPrefix(name, format.WALPrefix):
-			err = w.copyAside(name) // the function restore applies its valid groups, and removes the file
+			err = w.copyAside(name) // the next start applies its valid groups, and removes the file
 		default:
 			err = w.moveAside(name)
 		}
@@ -89,11 +90,18 @@ func (r *Repair) lowerRecorded(partition string, end wire.Offset) error {
 	return r.writeSlot(int64(d.slots[partition])*format.SlotSize, b[:])
 }
 
+// errCorruptWAL leaves a corrupt write-ahead log to a start, which knows whether the page cache was lost.
+var errCorruptWAL = errors.New("it is corrupt, so the newest records may be lost. Start the node, which marks the replicas that may lack them. " +
+	"If other damage is left, stop it and repair again")
+
 // restore writes into the segments what only the write-ahead log has, as the next start of a killed
 // node would, and removes the write-ahead log. Otherwise the next start would write these bytes at
 // their old positions, into segments that were repaired.
 func (r *Repair) restore() error {
 	d := r.source.directory
+	if damage, err := wal.FindDamage(r.fsys, d.path, d.uuid); err != nil || len(damage) > 0 {
+		return cmp.Or(err, errCorruptWAL)
+	}
 	w := &walPatches{d: d}
 	segments := map[segmentKey]*restoredSegment{}
 	defer func() {

@@ -16,7 +16,7 @@ func (d *directory) checkWAL() {
 	if d.isKafka || d.stop != stopKilled {
 		return
 	}
-	found, _, err := wal.FindDamage(d.fsys, d.path, d.uuid)
+	found, err := wal.FindDamage(d.fsys, d.path, d.uuid)
 	if err != nil {
 		name := format.WALPrefix + "*"
 		if failed, ok := errors.AsType[*fs.PathError](err); ok {

@@ -119,12 +119,25 @@ func checkPowerCut(fs vfs.FS, synced, durable int) error {
 		}
 		return nil
 	})
-	found, _, findErr := FindDamage(fs, "/d", testDirectoryID)
+	found, findErr := FindDamage(fs, "/d", testDirectoryID)
 	switch {
 	case next < int64(durable):
 		return fmt.Errorf("durable entries are lost: %d to %d", next, durable-1)
 	case len(found) > 0:
 		return fmt.Errorf("a power cut counts as damage: %v", found)
+	}
+	removals := 0
+	_ = Remove(vfs.Inject(fs, func(op vfs.Op, _ string) error {
+		if op == vfs.OpRemove {
+			removals++
+		}
+		if removals > 1 {
+			return syscall.EIO
+		}
+		return nil
+	}), "/d")
+	if found, _ := FindDamage(fs, "/d", testDirectoryID); len(found) > 0 {
+		return fmt.Errorf("an interrupted Remove counts as damage: %v", found)
 	}
 	return errors.Join(err, findErr)
 }
@@ -148,11 +161,46 @@ func TestDamageIsFoundInAllButTheLastWrites(t *testing.T) {
 					t.Fatal(err)
 				}
 				_, _ = f.WriteAt([]byte{0xee}, at)
-				found, logs, err := FindDamage(fs, "/d", testDirectoryID)
+				found, err := FindDamage(fs, "/d", testDirectoryID)
 				isFound := len(found) == 1 && found[0].File == name && found[0].From == from
-				if err != nil || !logs[partition0] || isFound != (i < groups-maxInFlight) {
-					t.Errorf("group %d, damaged at byte %d: found %v for the logs %v (%v)", i, at, found, logs, err)
+				if err != nil || isFound != (i < groups-maxInFlight) {
+					t.Errorf("group %d, damaged at byte %d: found %v (%v)", i, at, found, err)
 				}
+			}
+		}
+	})
+}
+
+// Replay chooses its files by their first headers.
+func TestDamageThatHidesAFileIsFound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const reused, second = "/d/" + fileNamePrefix + "1", "/d/" + fileNamePrefix + "2"
+		d := newReorderingDisk(t, true)
+		write := func(groups int) {
+			for range groups {
+				d.add(1)
+				d.complete(0, nil)
+			}
+		}
+		write(9)
+		d.client.Synced(d.client.Added())
+		d.log.syncClients()
+		oldBlock, _ := readFile(d.files, reused, nil, blockSize)
+		write(13)
+		for name, c := range map[string]struct {
+			file  string
+			at    int64
+			bytes []byte
+		}{
+			"a lower number":     {reused, 23, []byte{1}},
+			"a lost first write": {reused, 0, oldBlock},
+			"a file of zeros":    {second, 0, make([]byte, 32<<10)},
+		} {
+			fs := d.files.Copy()
+			f, _ := fs.Open(c.file)
+			_, _ = f.WriteAt(c.bytes, c.at)
+			if found, err := FindDamage(fs, "/d", testDirectoryID); len(found) != 1 || found[0].File != c.file {
+				t.Errorf("%s: found %v (%v), want damage in %s", name, found, err, c.file)
 			}
 		}
 	})

@@ -24,7 +24,7 @@ type numberedFile struct {
 // entries in the order in which they were added. The entries are valid only during the call. The
 // write-ahead log must not be open. Replay changes no files.
 func Replay(fsys vfs.FS, dir string, directoryID wire.UUID, apply func([]Entry) error) error {
-	files, _, err := listFilesToReplay(fsys, dir, directoryID)
+	files, err := listFilesToReplay(fsys, dir, directoryID)
 	if err != nil || len(files) == 0 {
 		return err
 	}
@@ -35,7 +35,7 @@ func Replay(fsys vfs.FS, dir string, directoryID wire.UUID, apply func([]Entry) 
 	voids, at := voidTable{}, 0
 	var buf []byte
 	for _, f := range files {
-		if buf, err = readFile(fsys, f.name, buf); err != nil {
+		if buf, err = readFile(fsys, f.name, buf, maxFileSize); err != nil {
 			return err
 		}
 		err := eachEntry(buf, f.name, directoryID, func(e Entry) {
@@ -51,7 +51,7 @@ func Replay(fsys vfs.FS, dir string, directoryID wire.UUID, apply func([]Entry) 
 	at = 0
 	var entries []Entry
 	for _, f := range files {
-		if buf, err = readFile(fsys, f.name, buf); err != nil {
+		if buf, err = readFile(fsys, f.name, buf, maxFileSize); err != nil {
 			return err
 		}
 		clear(entries)
@@ -96,41 +96,39 @@ func (t voidTable) cancels(e Entry, at int) bool {
 	return slices.ContainsFunc(t[e.Key], func(v void) bool { return at < v.at && e.Base < v.below })
 }
 
-// listFilesToReplay returns the files that Replay must read, in the order of their numbers. The
-// files in `unusable` are not known to be outdated, but do not begin with a valid group.
-func listFilesToReplay(fsys vfs.FS, dir string, directoryID wire.UUID) (files, unusable []numberedFile, err error) {
+// listFilesToReplay returns the files that Replay must read, in the order of their numbers.
+func listFilesToReplay(fsys vfs.FS, dir string, directoryID wire.UUID) ([]numberedFile, error) {
 	all, err := listFiles(fsys, dir)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
+	var files []numberedFile
 	for _, name := range all {
 		f := numberedFile{name: name}
 		if f.number, err = readFileNumber(fsys, name); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		if f.number > 0 {
 			files = append(files, f)
-		} else {
-			unusable = append(unusable, f)
 		}
 	}
 	slices.SortFunc(files, func(a, b numberedFile) int { return cmp.Compare(a.number, b.number) })
 	var buf []byte
 	for len(files) > 0 {
 		last := files[len(files)-1]
-		if buf, err = readFile(fsys, last.name, buf); err != nil {
-			return nil, nil, err
+		if buf, err = readFile(fsys, last.name, buf, maxFileSize); err != nil {
+			return nil, err
 		}
 		lowestFile, hasGroup := uint64(0), false
 		if err := eachGroup(buf, directoryID, func(h format.WALHeader, _ []byte) error { lowestFile, hasGroup = h.LowestFile, true; return nil }); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		if hasGroup {
-			return slices.DeleteFunc(files, func(f numberedFile) bool { return f.number < lowestFile }), unusable, nil
+			return slices.DeleteFunc(files, func(f numberedFile) bool { return f.number < lowestFile }), nil
 		}
-		files, unusable = files[:len(files)-1], append(unusable, last) // it has no complete group, or is of another directory
+		files = files[:len(files)-1] // the last file has no complete group, or is of another directory
 	}
-	return nil, unusable, nil
+	return nil, nil
 }
 
 // eachEntry calls f with each entry of a file.
@@ -166,7 +164,7 @@ func eachGroup(b []byte, directoryID wire.UUID, f func(h format.WALHeader, entri
 	return nil
 }
 
-func readFile(fsys vfs.FS, name string, buf []byte) ([]byte, error) {
+func readFile(fsys vfs.FS, name string, buf []byte, limit int64) ([]byte, error) {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return buf, err
@@ -179,6 +177,7 @@ func readFile(fsys vfs.FS, name string, buf []byte) ([]byte, error) {
 	if size > maxFileSize {
 		return buf, fmt.Errorf("%s has %d bytes, more than a file of the write-ahead log can have", name, size)
 	}
+	size = min(size, limit)
 	if int64(cap(buf)) < size {
 		buf = make([]byte, size)
 	}

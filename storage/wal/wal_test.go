@@ -481,7 +481,7 @@ func FuzzReplay(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := FindDamage(fs, "/d", testDirectoryID); err != nil {
+		if _, err := FindDamage(fs, "/d", testDirectoryID); err != nil {
 			t.Fatal(err)
 		}
 		total := 0

@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 )
 
@@ -187,7 +188,9 @@ func (p *checkPrinter) result(r inspect.Report) error {
 	if partitions > 0 {
 		parts = append(parts, fmt.Sprintf("%s %s damaged", plural.Count(partitions, "partition"), plural.Pick(partitions, "is", "are")))
 	}
-	if len(parts) > 0 && r.Lost == 0 {
+	if r.Lost == 0 && slices.ContainsFunc(p.steps, func(s nextStep) bool { return s.text == startAfterWALDamage }) {
+		parts = append(parts, "the newest records may be lost")
+	} else if len(parts) > 0 && r.Lost == 0 {
 		parts = append(parts, "no record is lost")
 	} else if r.Lost > 0 {
 		parts = append(parts, fmt.Sprintf("%s %s lost in this replica", plural.Count(r.Lost, "offset"), plural.Pick(r.Lost, "is", "are")))
@@ -224,13 +227,14 @@ func printSteps(out io.Writer, steps []nextStep) {
 const (
 	fetchAnew = "If other brokers have these partitions ('kraftgo topic describe TOPIC'), remove these directories and start the node: it fetches the partitions anew. " +
 		"If not, 'kraftgo storage repair' keeps all records that are valid. When a broker of Apache Kafka starts, it may delete all records of a log from the damaged place on. So copy these directories before you start it."
-	remakeIndexes      = "Remove these files and start the node: it makes them again from the records."
-	restoreTier        = "Do not remove these files, and no repair helps. Start the node. If the partition gets no leader, 'kraftgo topic elect --unclean' makes a replica take the records from the bucket; below level 5, use 'kraftgo topic restore'."
-	startNode          = "Start the node: it repairs this by itself, from another broker if records are missing."
-	remakeMetadataFile = "'kraftgo storage repair' makes this file anew. Do not remove it: a broker of Apache Kafka does not use a log without it."
-	repairFile         = "The node does not start with this file. 'kraftgo storage repair' makes it anew."
-	checkAsNodeUser    = "If the system says 'permission denied', run the check as the user that the node runs as. Otherwise the disk is failing: replace it."
-	completeCompaction = "Start the node that has this directory: the start completes the compaction. Then stop the node, and check again."
+	remakeIndexes       = "Remove these files and start the node: it makes them again from the records."
+	restoreTier         = "Do not remove these files, and no repair helps. Start the node. If the partition gets no leader, 'kraftgo topic elect --unclean' makes a replica take the records from the bucket; below level 5, use 'kraftgo topic restore'."
+	startNode           = "Start the node: it repairs this by itself, from another broker if records are missing."
+	startAfterWALDamage = "Start the node. After a power cut it fetches its partitions anew. One that no other broker has needs 'kraftgo topic elect --unclean'."
+	remakeMetadataFile  = "'kraftgo storage repair' makes this file anew. Do not remove it: a broker of Apache Kafka does not use a log without it."
+	repairFile          = "The node does not start with this file. 'kraftgo storage repair' makes it anew."
+	checkAsNodeUser     = "If the system says 'permission denied', run the check as the user that the node runs as. Otherwise the disk is failing: replace it."
+	completeCompaction  = "Start the node that has this directory: the start completes the compaction. Then stop the node, and check again."
 )
 
 // adviceFor returns what to do about a finding, and the path that this is about. The text is "" if
@@ -239,6 +243,9 @@ func adviceFor(f *inspect.Finding) (text, path string) {
 	partition, name := filepath.Dir(f.File), filepath.Base(f.File)
 	if name == f.Partition {
 		partition = f.File // the finding is about the directory itself
+	}
+	if isWALDamage(*f) {
+		return startAfterWALDamage, f.File
 	}
 	segment := strings.TrimSuffix(f.File, filepath.Ext(f.File))
 	switch f.Kind {
@@ -269,4 +276,8 @@ func adviceFor(f *inspect.Finding) (text, path string) {
 		return completeCompaction, partition
 	}
 	return "", ""
+}
+
+func isWALDamage(f inspect.Finding) bool {
+	return f.Kind == inspect.DamagedDirectory && strings.HasPrefix(filepath.Base(f.File), format.WALPrefix)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -231,6 +232,8 @@ func describePlan(p *inspect.Plan) string {
 		fmt.Fprintf(&out, "  repair: make the list of partitions anew, from its valid lines and from the directories of the partitions. The partitions can be checked only after that\n")
 	case p.CompletesCompaction():
 		fmt.Fprintf(&out, "  repair: complete what was interrupted. The partition can be checked only after that\n")
+	case slices.ContainsFunc(p.Findings, isWALDamage):
+		fmt.Fprintf(&out, "  repair: keep a copy of the write-ahead log, which only a start can apply. The newest records may be lost\n")
 	case len(p.Lost) == 0:
 		fmt.Fprintf(&out, "  repair: make the damaged files anew. No record is lost\n")
 	default:
