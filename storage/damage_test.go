@@ -765,3 +765,27 @@ func TestRebuildingLostEpochsFindsDamage(t *testing.T) {
 		}
 	}
 }
+
+// A disk can complete the later writes of a sync, and lose an earlier one.
+func TestAHoleInTheUnsyncedTailIsNoDamage(t *testing.T) {
+	const block = 4096
+	size := int64(len(testBatch{valueBytes: 40}.encode()))
+	for name, c := range map[string]struct {
+		from, to  int64
+		noted     wire.Offset
+		isSuspect bool
+	}{
+		"a block":               {block, 2 * block, 5, false},
+		"the rest of a block":   {5 * size, block, 5, false},
+		"a block that is noted": {block, 2 * block, 60, true},
+		"a sector":              {block, block + sectorBytes, 5, true},
+	} {
+		fs, k, _ := logWithBatches(t, 100, 0)
+		k.kept.Noted = c.noted
+		overwrite(t, fs, logFile, c.from, make([]byte, c.to-c.from)...)
+		l, r := testLog(t, fs, k, Options{})
+		if want := wire.Offset(c.from / size); l.End() != want || r.Suspect != "" != c.isSuspect {
+			t.Errorf("%s: the log ends at %d, suspect: %q; want %d, and %t", name, l.End(), r.Suspect, want, c.isSuspect)
+		}
+	}
+}

@@ -89,7 +89,7 @@ func (v *recovery) recoverLocked() error {
 
 // suspectUnlessTornTail marks the replica as suspect if the records that are about to be cut off
 // are not just a torn tail. That is so if some of them were noted as durable, or if a valid batch
-// follows the damage. The mark is durable before anything is cut off.
+// follows damage that is no hole. The mark is durable before anything is cut off.
 func (v *recovery) suspectUnlessTornTail(cutAt int, at segment.Boundary, end wire.Offset) error {
 	l := v.log
 	if mutant.CutDamage.On() { // a mistake that only tests switch on
@@ -101,15 +101,19 @@ func (v *recovery) suspectUnlessTornTail(cutAt int, at segment.Boundary, end wir
 	if cutAt < 0 {
 		return nil
 	}
-	segments := l.currentSegments()
-	o, found, err := v.findValidBatch(segments[cutAt].Segment, at)
-	for i := cutAt + 1; err == nil && !found && i < len(segments); i++ {
-		o, found, err = v.findValidBatch(segments[i].Segment, segment.Boundary{Offset: segments[i].Base, Position: -1})
+	from := at
+	for i, s := range l.currentSegments()[cutAt:] {
+		if i > 0 {
+			from = segment.Boundary{Offset: s.Base, Position: -1}
+		}
+		switch o, isHole, err := v.findValidBatch(s.Segment, from); {
+		case err != nil || isHole:
+			return err
+		case o != noOffset:
+			return l.suspect.markSuspectLocked(fmt.Sprintf("a valid batch at offset %d follows damage at %d", o, at.Offset))
+		}
 	}
-	if err != nil || !found {
-		return err
-	}
-	return l.suspect.markSuspectLocked(fmt.Sprintf("a valid batch at offset %d follows damage at %d", o, at.Offset))
+	return nil
 }
 
 // finishRecoveryLocked cuts the log at a boundary in segment cutAt. If cutAt is -1, nothing is cut
@@ -316,15 +320,18 @@ func isTornHead(h batch.Header, position int64, next wire.Offset) bool {
 }
 
 // findValidBatch searches a segment, past a boundary, for a batch with a correct checksum that
-// reaches past the start of the log. It returns the base offset of that batch, and whether there is
-// one.
-func (v *recovery) findValidBatch(s *segment.Segment, at segment.Boundary) (wire.Offset, bool, error) {
+// reaches past the start of the log. It returns the base offset of that batch, or noOffset. The result
+// isHole says that the invalid bytes at the boundary have a block that was never written.
+func (v *recovery) findValidBatch(s *segment.Segment, at segment.Boundary) (_ wire.Offset, isHole bool, _ error) {
 	f, err := s.OpenLog()
 	if err != nil {
-		return 0, false, err
+		return noOffset, false, err
 	}
 	defer f.Release()
 	r := segment.NewScanner(f, s.Size())
-	_, o, found, err := r.FindValidBatch(at.Position, s.Base, at.Offset, v.kept.LogStart)
-	return o, found, err
+	position, o, found, err := r.FindValidBatch(at.Position, s.Base, at.Offset, v.kept.LogStart)
+	if !found {
+		position, o = s.Size(), noOffset
+	}
+	return o, at.Position >= 0 && r.HasHole(at.Position, position), err
 }

@@ -448,3 +448,34 @@ func TestKafkasOwnEntriesAreAccepted(t *testing.T) {
 		}
 	}
 }
+
+// What a power cut leaves past the durable end is no damage, unless a start would be suspicious of it.
+func TestTornTailsAreNoDamage(t *testing.T) {
+	const later = "/d/orders-0/00000000000000000090.log"
+	for name, c := range map[string]struct {
+		file     string
+		batchAt  int64 // -1: none
+		isDamage bool
+	}{
+		"a batch behind a hole":       {segment1, 8192, false},
+		"a batch behind a few zeros":  {segment1, 1000, true},
+		"an empty segment past a gap": {later, -1, false},
+		"a filled segment past a gap": {later, 0, true},
+	} {
+		fsys, size := uniformLog(t, 15, false)
+		b, err := readWhole(fsys, segment1)
+		if err == nil && c.file == later {
+			err = vfs.WriteFile(fsys, later, nil)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		batch.Header(b).SetBaseOffset(90)
+		if c.batchAt >= 0 {
+			overwrite(t, fsys, c.file, c.batchAt, b[:size]...)
+		}
+		if found, _ := checkPath(t, fsys, "/d"); len(found) != 1 || found[0].Kind.IsDamage() != c.isDamage {
+			t.Errorf("%s: found %+v, want one finding, which is damage: %t", name, found, c.isDamage)
+		}
+	}
+}

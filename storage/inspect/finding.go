@@ -81,6 +81,8 @@ type Finding struct {
 	First, End wire.Offset
 	// Detail says what is wrong, as a clause without a full stop.
 	Detail string
+
+	original *Finding // see asTornTail
 }
 
 // Lost returns the number of offsets whose records are lost in this replica.

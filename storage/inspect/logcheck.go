@@ -36,6 +36,7 @@ type logCheck struct {
 	// damage is the sequence of invalid batches up to the current position; nil: the last batch is
 	// valid.
 	damage *damage
+	isTorn bool // the next start cuts the log off before the current position
 	// isCompacted means that there is a sign of a compaction, so that gaps are right.
 	isCompacted bool
 	gaps        struct {
@@ -91,6 +92,9 @@ func (l *logCheck) reportFinding(f Finding) {
 	if f.First < f.End {
 		f.First = max(f.First, l.recorded.start)
 		f.End = max(f.End, f.First)
+	}
+	if l.isTorn {
+		f = asTornTail(f)
 	}
 	l.c.reportFinding(f)
 }

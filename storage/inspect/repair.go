@@ -217,6 +217,11 @@ func (r *Repair) Plan(partitions []string, o CheckOptions) ([]*Plan, Report, err
 		return !slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Kind != UnfinishedTail })
 	})
 	for _, p := range plans {
+		for i, f := range p.Findings {
+			if f.original != nil {
+				p.Findings[i] = *f.original // a repair keeps what follows, so it must fill the gap
+			}
+		}
 		if p.Partition == "" {
 			r.planDirectory(p)
 		}

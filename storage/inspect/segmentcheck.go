@@ -43,6 +43,7 @@ func (l *logCheck) checkSegment(number int) {
 	defer s.close()
 	s.read()
 	if s.isSealed {
+		l.noteUnfinishedRoll(l.segments[number+1:])
 		l.endSegment(l.segments[number+1])
 	} else {
 		l.endLog(s.file)
@@ -137,6 +138,7 @@ func (s *segmentCheck) read() {
 			fallthrough
 		default:
 			s.addDamage(s.file, position, to, err)
+			s.noteHole(position, to)
 			s.skip(to)
 		}
 		s.c.addProgress(to - position)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -129,4 +130,12 @@ func (r *Scanner) WholeBatch(position int64) (batch.Header, error) {
 		return nil, err
 	}
 	return b[:size], nil
+}
+
+// HasHole is [format.HasHole].
+func (r *Scanner) HasHole(from, to int64) bool {
+	return format.HasHole(from, to, func(position int64, n int) []byte {
+		b, _ := r.fill(position, n) // what cannot be read is no hole
+		return b[:min(n, len(b))]
+	})
 }
