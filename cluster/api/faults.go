@@ -158,6 +158,8 @@ func (f *Faults) PartitionFault(p *replica.Partition) string {
 		outcome := "removes its records after the damage. To keep these records, stop the node before the election and run 'kraftgo storage repair'"
 		if _, lacksTier := p.Log().Tiers().Lost(); lacksTier && p.Log().Intact() == p.Log().End() {
 			outcome = "it takes its older records from the bucket"
+		} else if p.Log().Intact() == p.Log().End() {
+			outcome = "keeps the records that it has"
 		}
 		return fmt.Sprintf("no leader, and the replica here is damaged: %s. If no other replica comes back, 'kraftgo topic elect %s' makes this one the leader, and %s",
 			p.Log().Suspect(), escape.Argument(fmt.Sprintf("%s:%d", p.Name.Topic, p.Name.Partition), "--unclean"), outcome)

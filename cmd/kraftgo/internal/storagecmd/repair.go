@@ -233,7 +233,7 @@ func describePlan(p *inspect.Plan) string {
 	case p.CompletesCompaction():
 		fmt.Fprintf(&out, "  repair: complete what was interrupted. The partition can be checked only after that\n")
 	case slices.ContainsFunc(p.Findings, isWALDamage):
-		fmt.Fprintf(&out, "  repair: keep a copy of the write-ahead log, which only a start can apply. The newest records may be lost\n")
+		fmt.Fprintf(&out, "  repair: only keeps a copy of the write-ahead log, so start the node instead. The newest records may be lost\n")
 	case len(p.Lost) == 0:
 		fmt.Fprintf(&out, "  repair: make the damaged files anew. No record is lost\n")
 	default:
