@@ -184,7 +184,7 @@ func TestRecordsAfterUnsyncedDeletedOnesNeedASync(t *testing.T) {
 			}
 			return nil
 		})
-		appendNumbered(t, l, 100_000) // too large for the write-ahead log
+		appendNumbered(t, l, 200_000) // too large for a file of this write-ahead log, and too small to begin a bypass
 		if l.Durable() == l.End() && !isSynced.Load() {
 			t.Fatal("a large batch is durable before a sync of its segment; want it durable only after that")
 		}
