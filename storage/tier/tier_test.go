@@ -286,7 +286,7 @@ func TestALostPieceIsAnErrorAndNoGap(t *testing.T) {
 			w.newReader()
 			part, code, err := w.log.Tiers().AwaitAny(ctx, storage.Request{From: p.From, UpTo: w.log.End(), MaxBytes: 1 << 20})
 			if !errors.Is(err, storage.ErrRemote) || !strings.Contains(err.Error(), p.Name()) || code != wire.ErrNone {
-				t.Errorf("a read of %s gives %d bytes, %v and %v; want an error with that name", p.Name(), part.Slice.Len(), code, err)
+				t.Errorf("broken: a read of %s gives %d bytes, %v and %v; want an error with that name", p.Name(), part.Slice.Len(), code, err)
 			}
 		}
 		must(0, w.bucket.Store.Put(ctx, p.Name(), content))
