@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -113,7 +114,11 @@ func copyWithKgo(t *testing.T, to clientConfig, committed func(string)) {
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond), kgo.SASL(scram.Auth{User: to.user, Pass: to.password}.AsSha512Mechanism()),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
 			name, number, _ := net.SplitHostPort(address)
-			return (&tls.Dialer{Config: &tls.Config{RootCAs: roots, ServerName: name}}).DialContext(ctx, "tcp", "127.0.0.1:"+number)
+			conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: roots, ServerName: name}}).DialContext(ctx, "tcp", "127.0.0.1:"+number)
+			if err != nil { // as the manual advises
+				return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errors.New(err.Error())}
+			}
+			return conn, err
 		}))
 	if err != nil {
 		t.Fatal(err)
@@ -182,7 +187,15 @@ func TestClientsCopyThroughOnePort(t *testing.T) {
 				}
 			}
 			writeUntilCopied(50)
-			nodes[1].kill()
+			victim := 1
+			if name == "kgo" { // it must notice that its transactions have another coordinator
+				coordinator := kadm.NewClient(admin).FindTxnCoordinators(ctx, name)[name]
+				if coordinator.Err != nil {
+					t.Fatal(coordinator.Err)
+				}
+				victim = slices.IndexFunc(nodes, func(p *process) bool { return p.brokerID == coordinator.NodeID })
+			}
+			nodes[victim].kill()
 			killedAt := time.Now()
 			writeUntilCopied(len(want) + 50)
 			t.Logf("the copy has caught up %.1f s after the kill", time.Since(killedAt).Seconds())

@@ -17,9 +17,9 @@ const commandDialTimeout = 5 * time.Second
 
 // withTLS returns a Dial that does a TLS handshake on the connections of dial, both within a timeout.
 //
-// A load balancer that finds no broker closes the connection during the handshake. franz-go takes that
-// for a broker without TLS, and gives up. So once a handshake has succeeded, the Dial reports such an
-// end as a reset, after which franz-go tries again.
+// Behind a load balancer, the connection to a broker that is down is closed or reset during the handshake.
+// franz-go takes a close for a broker without TLS, and gives up. After a reset it tries again, but never
+// asks who coordinates or controls now. So once a handshake has succeeded, the Dial reports both as a failed dial.
 func withTLS(dial Dial, config *tls.Config, timeout time.Duration) Dial {
 	var hasSucceeded atomic.Bool
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -38,8 +38,8 @@ func withTLS(dial Dial, config *tls.Config, timeout time.Duration) Dial {
 		conn := tls.Client(plain, forHost)
 		if err := conn.HandshakeContext(ctx); err != nil {
 			_ = plain.Close() // the handshake's error says more
-			if errors.Is(err, io.EOF) && hasSucceeded.Load() {
-				err = os.NewSyscallError("TLS handshake", syscall.ECONNRESET)
+			if hasEnded := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET); hasEnded && hasSucceeded.Load() {
+				err = &net.OpError{Op: "dial", Net: network, Addr: plain.RemoteAddr(), Err: os.NewSyscallError("TLS handshake", syscall.ECONNRESET)}
 			}
 			return nil, err
 		}

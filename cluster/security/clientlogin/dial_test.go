@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -34,7 +33,8 @@ func TestACloseDuringTheHandshakeMeansNoTLSOnlyAtFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Close()
-	if _, err := dial(t.Context(), "tcp", "closing:1"); !errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) {
-		t.Errorf("after a handshake has succeeded: %v, want a reset", err)
+	_, err = dial(t.Context(), "tcp", "closing:1")
+	if failure, ok := errors.AsType[*net.OpError](err); !ok || failure.Op != "dial" || errors.Is(err, io.EOF) {
+		t.Errorf("after a handshake has succeeded: %v, want a failed dial", err)
 	}
 }
