@@ -52,14 +52,20 @@ func Load(in Input) (*State, error) {
 	if p.documents == 0 && len(p.problems) == 0 {
 		return nil, errors.New("the input is empty: want topics, groups, users, acls, quotas or subjects, as 'kraftgo export' writes them")
 	}
+	// Names are compared here, since a file system that ignores case would give Alice the password of alice.
+	passwordFiles := map[string]string{}
 	if in.PasswordDir != "" {
-		if _, err := os.ReadDir(in.PasswordDir); err != nil {
+		entries, err := os.ReadDir(in.PasswordDir)
+		if err != nil {
 			return nil, fmt.Errorf("--password-dir: %w", err)
+		}
+		for _, e := range entries {
+			passwordFiles[e.Name()] = filepath.Join(in.PasswordDir, e.Name())
 		}
 	}
 	for i := range p.state.users {
 		u := &p.state.users[i]
-		if err := u.readPassword(in.PasswordDir, in.LookupEnv); err != nil {
+		if err := u.readPassword(passwordFiles[u.name], in.LookupEnv); err != nil {
 			p.fail(u.passwordAt, "the password of user %s: %v", u.name, err)
 		}
 	}
@@ -171,9 +177,9 @@ func readText(r io.Reader, limit int64) ([]byte, error) {
 	return records.DecodeText(text), err
 }
 
-// readPassword sets the user's password from the source that the user names, or else from a file
-// in dir. Only that last file may be missing.
-func (u *user) readPassword(dir string, lookupEnv func(string) (string, bool)) error {
+// readPassword sets the user's password from the source that the user names, or else from
+// defaultFile. Only that last file may be missing.
+func (u *user) readPassword(defaultFile string, lookupEnv func(string) (string, bool)) error {
 	var text []byte
 	var err error
 	switch {
@@ -187,10 +193,10 @@ func (u *user) readPassword(dir string, lookupEnv func(string) (string, bool)) e
 		text = []byte(value)
 	case u.passwordFile != "":
 		text, err = readFile(u.passwordFile, maxPasswordBytes)
-	case dir == "" || !filepath.IsLocal(u.name) || filepath.Base(u.name) != u.name:
+	case defaultFile == "":
 		return nil
 	default:
-		if text, err = readFile(filepath.Join(dir, u.name), maxPasswordBytes); errors.Is(err, fs.ErrNotExist) {
+		if text, err = readFile(defaultFile, maxPasswordBytes); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 	}

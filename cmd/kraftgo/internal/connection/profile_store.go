@@ -66,6 +66,16 @@ func (s ProfileStore) Names() ([]string, error) {
 	return out, nil
 }
 
+// checkCase refuses a name under which the file system would find the profile of another name.
+func (s ProfileStore) checkCase(name string) error {
+	names, _ := s.Names() // the caller's access reports what is wrong with the directory
+	other := slices.IndexFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
+	if _, err := os.Stat(s.File(name)); err != nil || other < 0 || slices.Contains(names, name) {
+		return nil
+	}
+	return fmt.Errorf("this file system ignores case, so profile %s would be the existing profile %s: use that name, or one that differs in more", name, names[other])
+}
+
 // Read returns the client properties of a profile.
 func (s ProfileStore) Read(c *cli.Context, name string) (map[string]string, error) {
 	if !profileName.MatchString(name) {
@@ -83,6 +93,9 @@ func (s ProfileStore) Read(c *cli.Context, name string) (map[string]string, erro
 
 // Write creates or replaces a profile.
 func (s ProfileStore) Write(name string, properties map[string]string) error {
+	if err := s.checkCase(name); err != nil {
+		return err
+	}
 	var text strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		text.WriteString(props.FormatClientProperty(key, properties[key]))
@@ -118,6 +131,9 @@ func (s ProfileStore) Remove(name string) (wasDefault bool, err error) {
 	}
 	if !profileName.MatchString(name) {
 		return false, fmt.Errorf("profile %q %w", name, ErrNoProfile)
+	}
+	if err := s.checkCase(name); err != nil {
+		return false, err
 	}
 	if err := os.Remove(s.File(name)); errors.Is(err, fs.ErrNotExist) {
 		return false, fmt.Errorf("profile %s %w; 'kraftgo profile list' shows those that do", name, ErrNoProfile)
