@@ -2,6 +2,7 @@ package placement
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -101,7 +102,13 @@ func (p *Placement) Begin() error {
 		return err
 	}
 	p.configureBroker(image)
-	return p.opts.Partitions.Assign(p.assignments(image), p.topicSettings(image))
+	err := p.opts.Partitions.Assign(p.assignments(image), p.topicSettings(image))
+	if errors.Is(err, disk.ErrCaseCollision) {
+		// The node must run, so that one of the two topics can be deleted or moved. The retries reach the health.
+		p.retryLater()
+		return nil
+	}
+	return err
 }
 
 // End ends the attempts to open the replicas that could not be opened. After End, the caller must

@@ -68,7 +68,7 @@ func PlaceRestoredTopic(m *metadata.Image, s Settings, t *RestoredTopic, partiti
 	for name, value := range t.Settings {
 		q.Configs = append(q.Configs, Setting{name, &value})
 	}
-	records, refusal := createTopic(m, TopicRules{MaxPartitions: partitions, Settings: s}, q, brokers, &collisions{names: map[string]string{}}, &TopicResult{})
+	records, refusal := createTopic(m, TopicRules{MaxPartitions: partitions, Settings: s}, q, brokers, newCollisions(m), &TopicResult{})
 	t.Assignment = nil
 	for _, r := range records {
 		if p, ok := r.(*metadata.PartitionRecord); ok {
@@ -81,8 +81,8 @@ func PlaceRestoredTopic(m *metadata.Image, s Settings, t *RestoredTopic, partiti
 // CreateRestoredTopic plans that a topic exists. The replicas on the live brokers for which isFilled is true are in sync.
 // The others begin empty. It returns no records if a partition would have no replica in sync.
 func CreateRestoredTopic(m *metadata.Image, t *RestoredTopic, isFilled func(*metadata.BrokerInfo) bool) ([]metadata.Record, *Refusal) {
-	if other := (&collisions{names: map[string]string{}}).find(m, t.Name); other != "" {
-		return nil, refuse(wire.ErrInvalidTopicException, "Topic '%s' collides with existing topic: %s", t.Name, other)
+	if refusal := newCollisions(m).check(t.Name); refusal != nil {
+		return nil, refusal
 	}
 	topic := &metadata.TopicRecord{Name: t.Name, ID: t.ID}
 	records := []metadata.Record{Reserve(t.Name, wire.TopicID{}), topic}

@@ -83,7 +83,7 @@ func CreateTopics(m *metadata.Image, d TopicRules, topics []NewTopic) ([]metadat
 	}
 	brokers := brokersFor(m, condition.NewReplicas, condition.LastResort)
 	partitionsLeft := d.MaxPartitions
-	taken := collisions{names: map[string]string{}}
+	taken := newCollisions(m)
 	for i, t := range topics {
 		a := &results[i]
 		a.Name = t.Name
@@ -95,7 +95,7 @@ func CreateTopics(m *metadata.Image, d TopicRules, topics []NewTopic) ([]metadat
 			a.Refusal = refuse(wire.ErrPolicyViolation, "Excessively large number of partitions per request.")
 			continue
 		}
-		r, refusal := createTopic(m, d, t, brokers, &taken, a)
+		r, refusal := createTopic(m, d, t, brokers, taken, a)
 		if refusal == nil && int(a.Partitions) > partitionsLeft {
 			refusal = refuse(wire.ErrPolicyViolation, "Excessively large number of partitions per request.")
 		}
@@ -108,7 +108,7 @@ func CreateTopics(m *metadata.Image, d TopicRules, topics []NewTopic) ([]metadat
 		}
 		partitionsLeft -= int(a.Partitions)
 		a.ID = t.ID
-		taken.names[collisionKey(t.Name)] = t.Name
+		taken.add(t.Name)
 		records = append(records, r...)
 	}
 	return records, results
@@ -132,8 +132,8 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 	if IsReserved(m, t.Name) {
 		return nil, refuse(wire.ErrTopicAlreadyExists, "Topic '%s' is being restored from the backup.", t.Name)
 	}
-	if other := taken.find(m, t.Name); other != "" {
-		return nil, refuse(wire.ErrInvalidTopicException, "Topic '%s' collides with existing topic: %s", t.Name, other)
+	if refusal := taken.check(t.Name); refusal != nil {
+		return nil, refusal
 	}
 	configs, refusal := newTopicConfigs(t.Configs)
 	if refusal == nil {
@@ -179,32 +179,6 @@ func newPartition(m *metadata.Image, topic wire.TopicID, p wire.Partition, repli
 	priority := leaderPriority(func(id wire.BrokerID) int { return ConditionsOf(m, m.Broker(id)).Priority(condition.Leader) })
 	r.Leader = priority.best(r.ISR)
 	return r
-}
-
-// collisions finds topics whose names collide with that of a new topic. Two names collide if they
-// have the same collisionKey.
-type collisions struct {
-	// names has the names of topics, by their collisionKey. It has the topics that were accepted in
-	// this request. If allTopics is set, it also has the topics that existed before.
-	names     map[string]string
-	allTopics bool // the existing topics were added to names
-}
-
-// find returns the topic with which a name collides, or "".
-func (c *collisions) find(m *metadata.Image, name string) string {
-	if !mayCollide(name) {
-		return ""
-	}
-	if !c.allTopics {
-		c.allTopics = true
-		m.Topics(func(t *metadata.Topic) bool {
-			if key := collisionKey(t.Name); mayCollide(t.Name) && c.names[key] == "" {
-				c.names[key] = t.Name
-			}
-			return true
-		})
-	}
-	return c.names[collisionKey(name)]
 }
 
 func newTopicConfigs(settings []Setting) ([]Setting, *Refusal) {

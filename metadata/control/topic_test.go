@@ -74,3 +74,23 @@ func TestTheOffsetsTopicKeepsItsPartitions(t *testing.T) {
 		t.Errorf("add partitions to %s: got records %s and no refusal; want a refusal", OffsetsTopic, recordsText(records))
 	}
 }
+
+func TestNamesCollideInCaseOnlyIfABrokerIgnoresIt(t *testing.T) {
+	for _, ignoresCase := range []bool{false, true} {
+		second := &metadata.RegisterBroker{Broker: 2}
+		if ignoresCase {
+			second.Features = append(second.Features, IgnoredCase)
+		}
+		m := imageOf(t, append(liveBroker(1), second, &metadata.TopicRecord{Name: "orders", ID: wire.UUID{1}})...)
+		var topics []NewTopic
+		for _, name := range []string{"Orders", "a.b", "A.b", "A_B"} {
+			topics = append(topics, NewTopic{Name: name, Partitions: 1, Replicas: 1})
+		}
+		_, results := CreateTopics(m, testDefaults, topics)
+		for i, want := range []bool{ignoresCase, false, ignoresCase, false} {
+			if r := results[i]; (r.Refusal != nil) != want {
+				t.Errorf("a broker ignores case: %t; %s has the refusal %v", ignoresCase, r.Name, r.Refusal)
+			}
+		}
+	}
+}

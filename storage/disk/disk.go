@@ -50,6 +50,7 @@ type Disk struct {
 	syncers   syncers
 	failed    atomic.Pointer[error] // the error that took the directory offline, or nil
 
+	ignoresCase bool // see [Disk.IgnoresCase]
 	// cleanStop says that the last shutdown was clean, so that the logs end at their recovery
 	// points.
 	cleanStop bool

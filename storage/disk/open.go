@@ -101,6 +101,8 @@ func (d *Disk) open() (r Report, err error) {
 		}
 	}
 	d.uuid, r.UUID = d.manifest.uuid, d.manifest.uuid
+	d.detectIgnoredCase()
+	d.dropCaseCollisions()
 	err = d.manifest.rewrite(fsys, dir)
 	if storage.IsFull(err) {
 		d.removeDeletedNow()

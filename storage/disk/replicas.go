@@ -47,6 +47,9 @@ func (d *Disk) add(replicas []Replica, suspectReason string) (err error) {
 	}
 	d.manifestMu.Lock()
 	defer d.manifestMu.Unlock()
+	if err := d.checkCaseLocked(replicas); err != nil {
+		return fmt.Errorf("add replica: %w", err)
+	}
 	var changes []string
 	var added []*replica
 	if d.slots == nil {

@@ -212,6 +212,9 @@ func (s *Set) holder(key wire.TopicIDPartition) *disk.Disk {
 	return nil
 }
 
+// IgnoresCase reports whether [disk.Disk.IgnoresCase] holds for one of the directories.
+func (s *Set) IgnoresCase() bool { return slices.ContainsFunc(s.opened(), (*disk.Disk).IgnoresCase) }
+
 // Dir returns the path of the first directory.
 func (s *Set) Dir() string { return s.first.Dir() }
 
