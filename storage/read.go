@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/storage/platform"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -114,7 +115,8 @@ func (s *Slice) SendTo(conn syscall.RawConn) (done int64, err error) {
 	if s.found.Size == 0 {
 		return 0, nil
 	}
-	if s.found.File.Descriptor < 0 {
+	// The sendfile of macOS does not advance the offset, and no test could run it.
+	if s.found.File.Descriptor < 0 || !platform.IsLinux {
 		return s.copyTo(func(b []byte) error { return writeSocket(conn, b) })
 	}
 	offset := s.found.Position

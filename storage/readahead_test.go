@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -17,6 +18,7 @@ import (
 
 // The reader releases its file at once, so only the loaders keep it open.
 func TestReadingAheadLoadsTheRangeAndThenClosesTheFile(t *testing.T) {
+	tier.NeedsLinux(t, "reading ahead")
 	const size = 1 << 20
 	name := t.TempDir() + "/segment"
 	f, err := vfs.OS.Create(name)

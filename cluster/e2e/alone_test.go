@@ -54,6 +54,7 @@ type aloneCluster struct {
 // CHAOS_SEED chooses the order and the nodes of the faults, and CHAOS_FAULTS can select some. With
 // the flag -artifacts, the whole logs of the nodes are kept.
 func TestLeftAlone(t *testing.T) {
+	tier.NeedsLinux(t, "/proc")
 	tier.Second(t)
 	minutes, seed := chaosOptions(t, "ALONE_MINUTES")
 	duration := time.Duration(minutes) * time.Minute

@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
 	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // testbed is a cluster of three nodes. Each node has its own network namespace and its own disk, so
@@ -297,6 +298,7 @@ func freeze(t *testing.T, mount string) (thaw func()) {
 
 // fillDisk fills a node's disk completely, until undo is called.
 func (a *testbed) fillDisk(i int) (undo func()) {
+	tier.NeedsLinux(a.t, "fallocate")
 	filler := filepath.Join(a.mounts[i], "filler")
 	var free syscall.Statfs_t
 	if err := syscall.Statfs(a.mounts[i], &free); err != nil {
@@ -309,11 +311,11 @@ func (a *testbed) fillDisk(i int) (undo func()) {
 	// Each step adds blocks to the file, first as many as are free. When this fails, the next step
 	// adds half as many: the file system needs some blocks for its own data about the file.
 	for size, blocks := int64(0), int64(free.Bfree); blocks > 0; {
-		if err := syscall.Fallocate(int(f.Fd()), 0, size, blocks*free.Bsize); err != nil {
+		if err := platform.Allocate(int(f.Fd()), size, blocks*int64(free.Bsize)); err != nil {
 			blocks /= 2
 			continue
 		}
-		size += blocks * free.Bsize
+		size += blocks * int64(free.Bsize)
 	}
 	if err := f.Close(); err != nil {
 		a.t.Fatal(err)

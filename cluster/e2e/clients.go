@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // clientsHome returns the directory in which clients/install puts the clients.
@@ -137,7 +139,7 @@ func runCommand(t *testing.T, timeout time.Duration, input, command string, args
 	// After the timeout, SIGQUIT makes a program of Java or Go print its threads.
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) }
 	cmd.WaitDelay = 5 * time.Second
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = platform.DieWithParent()
 	var out, errOutput bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errOutput
 	err = cmd.Run()

@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // stepClock makes the wall clock of a running node wrong, until undo is called or the process ends.
 func (p *process) stepClock(by time.Duration) (undo func()) {
+	tier.NeedsLinux(p.t, "/proc")
 	set := func(skew time.Duration) {
 		p.suspend()
 		defer p.cmd.Process.Signal(syscall.SIGCONT)

@@ -20,6 +20,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // hostileLoad is a node with 256 MiB of memory, a thousand clients that misbehave, and a good
@@ -174,6 +176,7 @@ func goodClient(ctx context.Context, t *testing.T, topic string, options ...kgo.
 // residentKiB returns the resident memory of a process in KiB.
 func residentKiB(t *testing.T, pid int) int {
 	t.Helper()
+	tier.NeedsLinux(t, "/proc")
 	f, err := os.Open(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		t.Fatalf("the node is gone: %v", err)

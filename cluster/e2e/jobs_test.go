@@ -20,6 +20,7 @@ import (
 // another cluster to run them on, for example of Apache Kafka. That cluster must not yet have the
 // topics and groups of the jobs.
 func TestDailyJobs(t *testing.T) {
+	tier.NeedsLinux(t, "GNU's tools and /dev/full")
 	tier.Second(t)
 	t.Parallel()
 	text, err := os.ReadFile("testdata/jobs.txt")

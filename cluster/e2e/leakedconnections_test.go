@@ -18,6 +18,7 @@ import (
 // One address opens more connections than the node has descriptors. Then the logs need more files
 // than the node has kept free.
 func TestLeakedConnectionsDoNotEndANode(t *testing.T) {
+	tier.NeedsLinux(t, "loopback addresses other than 127.0.0.1")
 	tier.Second(t)
 	t.Parallel()
 	p := startNodeWithPrefix(t, []string{"sh", "-c", `ulimit -n 512 && exec "$@"`, "sh"})

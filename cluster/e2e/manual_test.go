@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -162,12 +161,7 @@ func newShell(t *testing.T) *shell {
 		}
 	}
 	cmd.Env = append(cmd.Env, "KRAFTGO_CLUSTER_BALANCE_DISK_PERCENT=100") // see noDiskLimit
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
-	if os.Geteuid() != 0 {
-		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
-		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
-		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}
-	}
+	isolate(t, cmd)
 	err = cmd.Start()
 	if err != nil {
 		t.Skipf("SKIPPED: the manual's commands need a network namespace, bash and ip, and this machine has not all of them: %v", err)

@@ -19,6 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // This file has the topics of TestMirrorFromKafka, and the applications that use them.
@@ -275,7 +277,7 @@ func (g *mirrorGroup) start(t *testing.T, to clientConfig, classPath string) {
 
 func (g *mirrorGroup) startProgram(t *testing.T, cmd *exec.Cmd) {
 	stderr, done := &tail{}, make(chan struct{})
-	cmd.Stderr, cmd.SysProcAttr = stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stderr, cmd.SysProcAttr = stderr, platform.DieWithParent()
 	in, _ := cmd.StdinPipe()   // Start fails if this has
 	out, _ := cmd.StdoutPipe() // or this
 	if err := cmd.Start(); err != nil {

@@ -190,7 +190,7 @@ func (p *process) suspend() {
 		p.t.Fatal(err)
 	}
 	for {
-		err := unix.Waitid(unix.P_PID, p.cmd.Process.Pid, nil, unix.WSTOPPED|unix.WNOWAIT, nil)
+		err := p.awaitSuspended()
 		if err == nil {
 			return
 		}

@@ -48,6 +48,7 @@ type signOnWorld struct {
 
 // newSignOnWorld makes the certificates. The parameter front is the address of nginx before the console.
 func newSignOnWorld(t *testing.T, front, issuer string) *signOnWorld {
+	tier.NeedsLinux(t, "XDG_CONFIG_HOME")
 	w := &signOnWorld{T: t, dir: t.TempDir(), console: "https://" + front + "/kafka", issuer: issuer, logins: port.Reserve(t), roots: x509.NewCertPool()}
 	t.Setenv("XDG_CONFIG_HOME", w.dir) // for the profiles
 	authority, err := tlskeys.NewAuthority(24 * time.Hour)

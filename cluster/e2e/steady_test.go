@@ -9,12 +9,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // javaClient is the program Steady.java. It has a producer and a consumer of Kafka's Java client,
@@ -58,7 +58,7 @@ func startJavaClient(t *testing.T, to clientConfig, topic string, partitions, ra
 	path := compileJava(t, "java44", "Steady.java")
 	properties := writeFile(t, filepath.Join(t.TempDir(), "client.properties"), javaOptions(t, to))
 	cmd := exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", path, "Steady", properties, topic, fmt.Sprint(partitions), fmt.Sprint(rate))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = platform.DieWithParent()
 	s := &javaClient{t: t, cmd: cmd, ended: make(chan struct{}), readOffsets: map[string]int64{}, lastRead: map[int32]int64{}}
 	s.writer = acked.NewPassive(acked.Options{Topic: topic, Partitions: partitions, ClientOptions: kgoOptions(t, to)})
 	cmd.Stderr = &s.problems

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // supervised is a program that a test kills and suspends. Whenever it ends, it is started again, as
@@ -66,7 +67,7 @@ func (p *supervised) start() error {
 	}
 	cmd := p.command()
 	cmd.Stdout, cmd.Stderr = p.output, p.output
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = platform.DieWithParent()
 	if err := cmd.Start(); err != nil {
 		return err
 	}

@@ -321,7 +321,7 @@ func (c *Conn) readFirst() (*Buffer, error) {
 // because the reader reads nothing while it waits for request memory. And a read would report the
 // end only after all bytes before it.
 func (c *Conn) hasHungUp() bool {
-	occurred, err := c.poll(unix.POLLRDHUP)
+	occurred, err := c.poll(hangUpEvent)
 	return occurred || err != nil
 }
 
@@ -331,7 +331,7 @@ func (c *Conn) hasUnread() bool {
 	unread := 1
 	if c.socket != nil {
 		err := c.socket.Control(func(fd uintptr) {
-			if n, err := unix.IoctlGetInt(int(fd), unix.SIOCINQ); err == nil {
+			if n, err := unreadBytes(int(fd)); err == nil {
 				unread = n
 			}
 		})
@@ -356,7 +356,7 @@ func (c *Conn) poll(event int16) (occurred bool, err error) {
 	err = c.socket.Control(func(fd uintptr) {
 		p := []unix.PollFd{{Fd: int32(fd), Events: event}}
 		n, err := unix.Poll(p, 0)
-		occurred = err == nil && n > 0
+		occurred = err == nil && n > 0 && p[0].Revents != 0
 	})
 	return occurred, err
 }

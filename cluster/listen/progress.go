@@ -2,8 +2,6 @@ package listen
 
 import (
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // minProgressBytes is how many bytes of a transfer must get through within its timeout. The timeout
@@ -40,20 +38,19 @@ func (t *transfer) hasStalled(begunAt int64, now time.Time, timeout time.Duratio
 }
 
 // ackedBytes returns how many bytes the client's system has acknowledged; 0: this is not known.
-func (c *Conn) ackedBytes() uint64 { return c.tcpInfo().Bytes_acked }
+func (c *Conn) ackedBytes() uint64 { return c.tcpInfo().acked }
 
 // receivedBytes returns how many bytes have arrived from the client; 0: this is not known.
-func (c *Conn) receivedBytes() uint64 { return c.tcpInfo().Bytes_received }
+func (c *Conn) receivedBytes() uint64 { return c.tcpInfo().received }
+
+// tcpBytes counts the bytes of a connection since it was opened.
+type tcpBytes struct{ acked, received uint64 }
 
 // tcpInfo returns what the system knows of the TCP connection. It is all zero if there is none, or
 // if the system returns an error.
-func (c *Conn) tcpInfo() unix.TCPInfo {
-	var info *unix.TCPInfo
+func (c *Conn) tcpInfo() (info tcpBytes) {
 	if c.socket != nil {
-		err := c.socket.Control(func(fd uintptr) { info, _ = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
-		if err == nil && info != nil {
-			return *info
-		}
+		_ = c.socket.Control(func(fd uintptr) { info = readTCPBytes(int(fd)) })
 	}
-	return unix.TCPInfo{}
+	return info
 }

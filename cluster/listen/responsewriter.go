@@ -8,6 +8,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // Piece is a part of a response: bytes, or a range of a file.
@@ -139,7 +141,7 @@ func (g *responseWriter) sendMore() error {
 	var sendErr error
 	err := g.conn.plainSocket.Write(func(fd uintptr) bool {
 		for len(list) > 0 {
-			n, err := unix.SendmsgBuffers(int(fd), list, nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL)
+			n, err := unix.SendmsgBuffers(int(fd), list, nil, nil, platform.SendMore)
 			switch err {
 			case nil:
 			case unix.EINTR:

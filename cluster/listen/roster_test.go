@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -14,6 +15,7 @@ import (
 
 func dialFrom(t *testing.T, ip string, to net.Addr) net.Conn {
 	t.Helper()
+	tier.NeedsLinux(t, "loopback addresses other than 127.0.0.1")
 	c, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}).Dial("tcp", to.String())
 	if err != nil {
 		t.Fatal(err)

@@ -1,8 +1,8 @@
 // Package measure finds out what only a node itself can know: how fast its disks are, which limits
 // its process has, and how fast the network to the other nodes is.
 //
-//   - [Disk] writes and syncs a small file in a log directory. The function exists only on Linux,
-//     since nodes run only there.
+//   - [Disk] writes and syncs a small file in a log directory. The function exists only on Linux
+//     and macOS, since nodes run only there.
 //   - [ReadProcess] reads the limits of this process.
 //   - [Report] is what a node returns to 'kraftgo cluster check'. It has the results of [Disk] and
 //     [ReadProcess]. It also has a [Peer] for each other node to which the node has measured the

@@ -2,7 +2,11 @@
 
 package measure
 
-import "golang.org/x/sys/unix"
+import (
+	"golang.org/x/sys/unix"
+
+	"github.com/kraftgo/kraftgo/cluster/host/descriptors"
+)
 
 // maxOpenFiles returns how many files and connections this process may have open; 0: not known.
 func maxOpenFiles() int64 {
@@ -12,3 +16,5 @@ func maxOpenFiles() int64 {
 	}
 	return int64(min(files.Cur, 1<<62))
 }
+
+func openFiles() int64 { return int64(descriptors.Open()) }

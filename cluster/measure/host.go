@@ -2,10 +2,10 @@ package measure
 
 import (
 	"bytes"
-	"os"
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // Process has the limits of a process, and how much the process uses. A number is 0 if it is not
@@ -19,11 +19,8 @@ type Process struct {
 
 // ReadProcess returns the limits of this process.
 func ReadProcess() Process {
-	h := Process{MaxMemoryBytes: memory.Limit(), MaxOpenFiles: maxOpenFiles()}
-	if entries, err := os.ReadDir("/proc/self/fd"); err == nil {
-		h.OpenFiles = int64(len(entries))
-	}
-	if status, err := os.ReadFile("/proc/self/status"); err == nil {
+	h := Process{MaxMemoryBytes: memory.Limit(), OpenFiles: openFiles(), MaxOpenFiles: maxOpenFiles()}
+	if status, err := platform.ReadProc("self/status"); err == nil {
 		h.SwappedBytes = readSwap(status)
 	}
 	return h

@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // BundleOptions say what [CollectBundle] collects.
@@ -80,9 +82,9 @@ func CollectBundle(ctx context.Context, c *Client, o BundleOptions) *Bundle {
 
 // systemVersion returns the version of the operating system's kernel.
 func systemVersion() string {
-	text, err := os.ReadFile("/proc/version")
+	text, err := platform.ReadProc("version")
 	if err != nil {
-		return "not known"
+		return runtime.GOOS + ", version not known"
 	}
 	return strings.TrimSpace(string(text))
 }

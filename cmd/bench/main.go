@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command bench measures brokers that speak the Kafka protocol, and compares kraftgo with Apache
 // Kafka. Clients and brokers run on one machine.
 //

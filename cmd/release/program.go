@@ -13,8 +13,8 @@ type system struct{ os, arch string }
 
 func (s system) name() string { return s.os + "-" + s.arch }
 
-// systems are those for which a release has a program. On Linux the program has all commands,
-// elsewhere only those of clients.
+// systems are those for which a release has a program. On Windows the program has only the
+// commands of clients.
 var systems = []system{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "amd64"}, {"darwin", "arm64"}, {"windows", "amd64"}}
 
 // buildTags leave out a part of a library that the program does not use: see go.mod.

@@ -19,8 +19,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
-// nodePackages lists packages that only a broker or controller needs. On other systems than Linux,
-// the command kraftgo must not import them. So they may use all of Linux's system calls.
+// nodePackages lists packages that only a broker or controller needs. On Windows, the command
+// kraftgo must not import them. So they may use the system calls of Unix.
 var nodePackages = []string{"cluster", "coordinator", "replication", "storage"}
 
 // listedPackage is what 'go list -json' prints of a package.
@@ -34,11 +34,11 @@ type listedPackage struct {
 	Standard  bool
 }
 
-// On macOS and Windows, the command kraftgo has only the commands for clients. This test finds what
+// macOS has all packages, and Windows has the commands for clients. This test finds what
 // would not compile there. It does not run the compiler, since that would take minutes. Instead, it
-// reads the declarations of all packages that the command needs, and checks the types in the
+// reads the declarations of all packages that are needed, and checks the types in the
 // packages of this module.
-func TestClientCommandsBuildOnOtherSystems(t *testing.T) {
+func TestTheTreeBuildsOnOtherSystems(t *testing.T) {
 	wait.Long(t)
 	for _, system := range []string{"darwin", "windows"} {
 		t.Run(system, func(t *testing.T) {
@@ -48,15 +48,18 @@ func TestClientCommandsBuildOnOtherSystems(t *testing.T) {
 	}
 }
 
-// listPackages returns the packages that the command kraftgo consists of on an operating system.
+// listPackages returns the packages that must compile on an operating system.
 // Each package stands after those that it imports.
 func listPackages(t *testing.T, system string) []listedPackage {
 	t.Helper()
+	if system == "darwin" {
+		return listDependencies(t, root, system, "./...")
+	}
 	packages := listDependencies(t, root, system, "./cmd/kraftgo")
 	for _, p := range packages {
 		pathInModule, isOwn := strings.CutPrefix(p.ImportPath, module)
 		if isOwn && slices.Contains(nodePackages, strings.TrimSuffix(pathInModule, "/")) {
-			t.Errorf("on %s the command imports %s, which is for nodes: put the file that needs it under '//go:build linux'", system, pathInModule)
+			t.Errorf("on %s the command imports %s, which is for nodes: put the file that needs it under '//go:build linux || darwin'", system, pathInModule)
 		}
 	}
 	return packages

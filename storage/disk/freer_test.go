@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -187,12 +188,13 @@ func TestAnyBacklogIsFreedInTime(t *testing.T) {
 
 // A response that waits in a socket keeps its bytes while the space of their file is freed.
 func TestFreeingKeepsTheBytesThatWaitInASocket(t *testing.T) {
+	tier.NeedsLinux(t, "sendfile")
 	const portions, sentBytes = 4, 4096
 	name, toClose, watched := createFile(t, 0)
 	if _, err := toClose.WriteAt(bytes.Repeat([]byte{'x'}, portions*freedPortionBytes+1000), 0); err != nil {
 		t.Fatal(err)
 	}
-	sockets, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	sockets, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

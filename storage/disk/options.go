@@ -7,14 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path"
 	"runtime"
-	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/platform"
 	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
@@ -127,7 +126,7 @@ func (o Options) withDefaults() Options {
 		o.Now = time.Now
 	}
 	if o.BootID == nil {
-		o.BootID = kernelBootID
+		o.BootID = platform.BootID
 	}
 	if o.Random == nil {
 		o.Random = rand.Reader
@@ -153,14 +152,6 @@ func (o Options) validate() error {
 		errs = append(errs, errors.New("Dir must be given"))
 	}
 	return errors.Join(errs...)
-}
-
-func kernelBootID() string {
-	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(b))
 }
 
 // Report describes the state in which Open found the directory.

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -300,6 +301,7 @@ func TestWhatIsNotRepairedForKafka(t *testing.T) {
 // While a broker of Kafka runs, its files are not repaired. While they are repaired, no broker can
 // start.
 func TestRepairLocksKafkasDirectory(t *testing.T) {
+	tier.NeedsLinux(t, "F_OFD_SETLK")
 	dir := copyTestdata(t, kafkaClean)
 	broker, err := os.Create(dir + "/" + kafkaLock)
 	if err != nil {
@@ -309,7 +311,7 @@ func TestRepairLocksKafkasDirectory(t *testing.T) {
 	// This lock is of another kind than that of a real broker. Two locks of the broker's kind would
 	// not conflict within the process of the test.
 	lock := func(kind int16) error {
-		return unix.FcntlFlock(broker.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: kind})
+		return unix.FcntlFlock(broker.Fd(), setOFDLock, &unix.Flock_t{Type: kind})
 	}
 	if err := lock(unix.F_WRLCK); err != nil {
 		t.Fatal(err)

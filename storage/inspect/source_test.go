@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -25,12 +26,13 @@ func copyTestdata(t *testing.T, from string) string {
 
 // While a node runs, its files are not read. While they are read, no node can start.
 func TestLocksOfNodes(t *testing.T) {
+	tier.NeedsLinux(t, "F_OFD_SETLK")
 	dir := copyTestdata(t, kafkaClean)
 	// Kafka locks its file with F_SETLK, and Open does the same. Two such locks do not conflict if
 	// one process has both, as in this test. So the test takes the lock of the broker with
 	// F_OFD_SETLK. That lock conflicts with the lock of Open, even within a process.
 	kafka := func(f *os.File) error {
-		return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
+		return unix.FcntlFlock(f.Fd(), setOFDLock, &unix.Flock_t{Type: unix.F_WRLCK})
 	}
 	kraftgo := func(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) }
 	for name, lock := range map[string]func(*os.File) error{kafkaLock: kafka, kraftgoLock: kraftgo} {
@@ -138,3 +140,6 @@ func TestFilesAreOpenedForReadingOnly(t *testing.T) {
 		t.Errorf("Open of a named pipe returned %v, want an error that says what it is", err)
 	}
 }
+
+// setOFDLock is Linux's F_OFD_SETLK, which package unix lacks on macOS.
+const setOFDLock = 0x25

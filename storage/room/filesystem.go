@@ -1,7 +1,6 @@
 package room
 
 import (
-	"cmp"
 	"io/fs"
 
 	"golang.org/x/sys/unix"
@@ -35,8 +34,7 @@ func Measure(dir string) (Space, error) {
 }
 
 func fileSystemOf(s *unix.Statfs_t) FileSystem {
-	// Blocks count in Frsize. Bsize is the preferred size of a transfer, which can be far larger.
-	unit := uint64(cmp.Or(s.Frsize, s.Bsize, 1))
+	unit := max(blockBytes(s), 1)
 	bytes := func(blocks uint64) int64 { return int64(min(blocks, maxCount/unit) * unit) }
 	used := bytes(s.Blocks - min(s.Bfree, s.Blocks))
 	return FileSystem{
@@ -46,6 +44,6 @@ func fileSystemOf(s *unix.Statfs_t) FileSystem {
 		},
 		Size:       bytes(s.Blocks),
 		Type:       int64(uint32(s.Type)),
-		IsReadOnly: s.Flags&unix.ST_RDONLY != 0,
+		IsReadOnly: s.Flags&readOnlyFlag != 0,
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"sort"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // ErrTooLarge means that a file has more bytes than the limit that was passed to [ReadFile].
@@ -37,26 +39,16 @@ func (f *osFile) descriptor() (int, bool) { return f.fd, true }
 
 // Sync calls fdatasync. This makes the content durable, and also all metadata that is needed to
 // read the content. The times of the file may be lost.
-func (f *osFile) Sync() error {
-	for {
-		switch err := unix.Fdatasync(f.fd); err {
-		case nil:
-			return nil
-		case unix.EINTR:
-		default:
-			return &os.PathError{Op: opFdatasync, Path: f.Name(), Err: err}
-		}
-	}
-}
+func (f *osFile) Sync() error { return platform.SyncData(f.File, f.fd) }
 
 // writeSync calls pwritev2 with RWF_DSYNC until all bytes are written.
 func (f *osFile) writeSync(b []byte, at int64) error {
 	for len(b) > 0 {
-		n, err := unix.Pwritev2(f.fd, [][]byte{b}, at, unix.RWF_DSYNC)
+		n, err := platform.WriteSync(f.fd, b, at)
 		switch {
 		case err == unix.EINTR:
 			continue
-		// An old kernel may lack the call, or the flag.
+		// An old kernel or another system may lack the call, or the flag.
 		case err == unix.EOPNOTSUPP || err == unix.ENOSYS || err == unix.EINVAL:
 			if _, err := f.WriteAt(b, at); err != nil {
 				return err
@@ -92,7 +84,7 @@ func createPrivate(name string) (File, error) {
 func (osFS) Open(name string) (File, error) { return newOSFile(openOSFile(name, os.O_RDWR, 0)) }
 
 func (osFS) OpenDirect(name string) (File, error) {
-	f, err := newOSFile(openOSFile(name, os.O_RDWR|unix.O_DIRECT, 0))
+	f, err := newOSFile(openOSFile(name, os.O_RDWR|platform.OpenDirect, 0))
 	// Some file systems have no direct writes, for example those in memory.
 	if errors.Is(err, unix.EINVAL) {
 		return OS.Open(name)

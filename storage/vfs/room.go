@@ -5,6 +5,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // Room decides who gets the space of a disk. Its methods may be called concurrently.
@@ -86,9 +88,9 @@ func Allocate(f File, from, to int64) error {
 	if !ok {
 		return f.Truncate(to)
 	}
-	err := unix.Fallocate(fd, 0, from, to-from)
+	err := platform.Allocate(fd, from, to-from)
 	for errors.Is(err, unix.EINTR) {
-		err = unix.Fallocate(fd, 0, from, to-from)
+		err = platform.Allocate(fd, from, to-from)
 	}
 	if !errors.Is(err, errors.ErrUnsupported) {
 		return os.NewSyscallError("fallocate", err)

@@ -3,11 +3,9 @@ package vfs
 import (
 	"fmt"
 	"os"
-	"strconv"
-	"strings"
 	"sync/atomic"
 
-	"golang.org/x/sys/unix"
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // AllSyncer makes all files and names of a file system durable with one call. For thousands of
@@ -88,8 +86,7 @@ type osAllSyncer struct{ dir *os.File }
 
 // allSyncer returns nil if syncfs does not report failed writes, as in Linux before 5.8.
 func (osFS) allSyncer(dir string) AllSyncer {
-	var name unix.Utsname
-	if err := unix.Uname(&name); err != nil || !reportsFailedWrites(unix.ByteSliceToString(name.Release[:])) {
+	if !platform.HasSyncFS() {
 		return nil
 	}
 	f, err := openOSFile(dir, os.O_RDONLY, 0)
@@ -99,20 +96,8 @@ func (osFS) allSyncer(dir string) AllSyncer {
 	return osAllSyncer{f}
 }
 
-// reportsFailedWrites reports whether syncfs returns an error after a failed write in this release
-// of Linux.
-func reportsFailedWrites(release string) bool {
-	parts := strings.SplitN(release, ".", 3)
-	if len(parts) < 2 {
-		return false
-	}
-	major, err1 := strconv.Atoi(parts[0])
-	minor, err2 := strconv.Atoi(strings.TrimRight(parts[1], "-+abcdefghijklmnopqrstuvwxyz"))
-	return err1 == nil && err2 == nil && (major > 5 || major == 5 && minor >= 8)
-}
-
 func (s osAllSyncer) SyncAll() error {
-	if err := unix.Syncfs(int(s.dir.Fd())); err != nil {
+	if err := platform.SyncFS(int(s.dir.Fd())); err != nil {
 		// With this Op, IsSyncError returns true for the error.
 		return &os.PathError{Op: opFdatasync, Path: s.dir.Name(), Err: fmt.Errorf("syncfs: %w", err)}
 	}

@@ -25,6 +25,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // Info is what Stat returns.
@@ -127,7 +129,7 @@ func AlignedBytes(n int) []byte {
 // and reports the errors. On other file systems than the real one, StartWriteback does nothing.
 func StartWriteback(f File, from, bytes int64) {
 	if fd, ok := Descriptor(f); ok && bytes > 0 {
-		_ = unix.SyncFileRange(fd, from, bytes, unix.SYNC_FILE_RANGE_WRITE) // only a hint
+		platform.StartWriteback(fd, from, bytes)
 	}
 }
 
@@ -167,9 +169,10 @@ const opFdatasync = "fdatasync"
 // content of the file, except for changes that the kernel has yet to write to disk. It is needed
 // after a write that failed in the background. The kernel then treats the cached data as if it were
 // on disk: reads return this data, and Sync does not write it again (LWN 752063, "fsyncgate").
+// Only Linux can do this for real files.
 func DropCache(f File) {
 	if fd, ok := Descriptor(f); ok {
-		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) // fails only where files are in memory
+		platform.DropCache(fd)
 	} else if m, ok := f.(interface{ dropCache() }); ok {
 		m.dropCache()
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
@@ -173,6 +174,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 
 // ACLs and the audit log see the browser's address, also on brokers other than the console's.
 func TestBrokersSeeTheAddressOfTheBrowser(t *testing.T) {
+	tier.NeedsLinux(t, "loopback addresses other than 127.0.0.1")
 	t.Parallel()
 	audit := filepath.Join(t.TempDir(), "audit")
 	w := startWorld(t, 2, true, map[string]string{"audit.log.file": audit})

@@ -230,6 +230,7 @@ func adminACLs() (out []aclCreation) {
 // createAdminACLs creates the ACLs of the administrator on a node that does not enforce ACLs yet.
 func createAdminACLs(t *testing.T, n *kraftgotest.Node) {
 	t.Helper()
+	tier.NeedsLinux(t, "loopback addresses other than 127.0.0.1")
 	e := newEnv(t, &target{address: n.Client(), clientAddress: adminHost}, "access", testcase{name: "start"}, highest)
 	roundTrip[*message.CreateACLsResponse](e, &message.CreateACLsRequest{Creations: adminACLs()}, 3)
 }

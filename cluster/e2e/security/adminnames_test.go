@@ -9,11 +9,13 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // Prometheus and 'cluster bundle' reach the admin listener by its own address, or by the name that
 // clients get. The certificate has both, and the listener asks for a login under both.
 func TestTheAdminListenerAcceptsTheNodesNames(t *testing.T) {
+	tier.NeedsLinux(t, "loopback addresses other than 127.0.0.1")
 	dir := t.TempDir()
 	n, err := cluster.Start(t.Context(), cluster.Config{Data: dir, Found: true, Secure: true, Settings: map[string]string{
 		"listeners": "SASL_SSL://127.0.0.1:0", "advertised.listeners": "SASL_SSL://kafka-1.test:9092",

@@ -6,6 +6,8 @@ import (
 	"math"
 	"os"
 	"syscall"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // Limit returns how many descriptors the process may have; 0: not known.
@@ -19,9 +21,12 @@ func Limit() int {
 
 // Open returns how many descriptors the process has; 0: not known.
 func Open() int {
-	const list = "/proc/self/fd"
+	list := "/dev/fd"
+	if platform.IsLinux {
+		list = "/proc/self/fd"
+	}
 	// From Linux 6.2 on, the size of the directory is the number of its entries.
-	if info, err := os.Stat(list); err == nil && info.Size() > 0 {
+	if info, err := os.Stat(list); platform.IsLinux && err == nil && info.Size() > 0 {
 		return int(info.Size())
 	}
 	dir, err := os.Open(list)

@@ -9,12 +9,19 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // Limit returns how many bytes this process may use: the memory of the machine, or the smallest
 // limit of its cgroup and the cgroups above it, whichever is less. 0 means that none of them is
 // known.
-func Limit() int64 { return limitIn("/") }
+func Limit() int64 {
+	if !platform.IsLinux {
+		return 0
+	}
+	return limitIn("/")
+}
 
 // limitIn is Limit, but reads the files of the kernel (proc and sys) below the directory root.
 func limitIn(root string) int64 {

@@ -8,11 +8,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/storage/platform"
 	"github.com/kraftgo/kraftgo/storage/room"
 )
 
@@ -32,7 +32,7 @@ type FileSystem struct {
 }
 
 var bootID = sync.OnceValue(func() string {
-	if text, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil {
+	if text, err := platform.ReadProc("sys/kernel/random/boot_id"); err == nil {
 		return string(text)
 	}
 	return rand.Text()

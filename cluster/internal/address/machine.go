@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // lookupTimeout bounds the lookup of one name.
@@ -20,7 +22,7 @@ func ThisMachine() (Machine, error) {
 	if err != nil {
 		return Machine{}, err
 	}
-	table, _ := os.ReadFile("/proc/net/if_inet6") // missing without IPv6
+	table, _ := platform.ReadProc("net/if_inet6") // missing without IPv6
 	passing := passingAddresses(string(table))
 	m := Machine{Lookup: lookup, Source: source}
 	m.HostName, _ = os.Hostname() // without a name, the other hints decide

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package clouddisk emulates a network disk of a cloud, with a real file system on it. The disk has
 // limits for throughput and IOPS, a latency, and can lose power. It needs root.
 //

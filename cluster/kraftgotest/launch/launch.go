@@ -1,5 +1,5 @@
 // Package launch runs nodes and other programs as child processes of tests and benchmarks. Every
-// wait has a time limit, and no child outlives its parent.
+// wait has a time limit, and on Linux no child outlives its parent.
 package launch
 
 import (
@@ -9,9 +9,10 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // Process is a child process. Callers must not call Cmd.Wait.
@@ -33,7 +34,7 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	if cmd.Stdout == nil {
 		cmd.Stdout = write
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = platform.DieWithParent()
 	p := &Process{Cmd: cmd, Exited: make(chan struct{}), Out: bufio.NewReader(read), pipe: read}
 	started := make(chan error)
 	go func() {

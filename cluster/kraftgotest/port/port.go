@@ -10,9 +10,6 @@ import "testing"
 // a socket binds to port 0, and the system chooses a port for it, the system does not choose the
 // reserved one. The test may listen on the reserved port, stop, and listen again. While the test
 // does not listen, connections to the port are refused.
-//
-// Only Linux can reserve a port. On other systems, the port is free when Reserve returns, but
-// another process may take it later.
 func Reserve(t testing.TB) string {
 	t.Helper()
 	address, release, err := reserve()

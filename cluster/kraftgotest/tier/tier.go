@@ -6,6 +6,8 @@ import (
 	"flag"
 	"os"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // variable turns the second tier on, with any value.
@@ -22,4 +24,13 @@ func Second(t testing.TB) {
 
 func isSelected() bool {
 	return flag.Lookup("test.run").Value.String() != "" || flag.Lookup("test.bench").Value.String() != ""
+}
+
+// NeedsLinux skips a test on other systems, and with the build tag "portable". what is the feature
+// of Linux that the test uses.
+func NeedsLinux(t testing.TB, what string) {
+	t.Helper()
+	if !platform.IsLinux {
+		t.Skip("needs Linux, for " + what)
+	}
 }

@@ -7,11 +7,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // The machine's authorities are trusted for the issuer although the client has a trust store, and
 // only for the right name. A process reads them once, so the test runs in one of its own.
 func TestTheMachinesAuthoritiesAreTrustedForTheIssuer(t *testing.T) {
+	tier.NeedsLinux(t, "SSL_CERT_FILE")
 	const marker = "TLSKEYS_TEST_CHILD"
 	if os.Getenv(marker) == "" {
 		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")

@@ -13,11 +13,10 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/lobby"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/platform"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -75,7 +74,7 @@ func (o Options) withDefaults() Options {
 func setUserTimeout(c syscall.RawConn, timeout time.Duration) error {
 	var err error
 	return errors.Join(c.Control(func(fd uintptr) {
-		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds()))
+		err = platform.SetUserTimeout(int(fd), timeout)
 	}), err)
 }
 

@@ -194,7 +194,7 @@ func TestTheTerminalIsRestoredAfterASignal(t *testing.T) {
 	y := startInTerminal(t, sh, "user", "add", "alice", "-b", "127.0.0.1:1")
 	echoes := func() bool {
 		t.Helper()
-		state, err := unix.IoctlGetTermios(int(y.testEnd.Fd()), unix.TCGETS)
+		state, err := unix.IoctlGetTermios(int(y.testEnd.Fd()), commandtest.GetTermios)
 		if err != nil {
 			t.Fatal(err)
 		}

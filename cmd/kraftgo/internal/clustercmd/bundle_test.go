@@ -96,7 +96,7 @@ func TestBundleHasNoSecrets(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"README.txt": "Missing:\n  nothing", "cluster.json": `"broker": 1`, "brokers.json": `"alive"`, "health.json": `"Problems"`, "partitions.txt": "orders:0", "check.json": "median_sync_us",
-		"settings/broker-1.json": `"log.dirs"`, "settings/topics.json": `"retention.ms"`, "log-directories.json": `"FreeBytes"`, "machine.json": "Linux",
+		"settings/broker-1.json": `"log.dirs"`, "settings/topics.json": `"retention.ms"`, "log-directories.json": `"FreeBytes"`, "machine.json": " version ",
 		"nodes/broker-1/metrics.txt": "kraftgo_build_info", "nodes/broker-1/goroutines.txt": "goroutine 1", "nodes/broker-1/heap.pprof unpacked": "alloc_space", "nodes/broker-1/cpu.pprof unpacked": "cpu",
 		path.Join("logs", filepath.Base(log)): "last line",
 	} {

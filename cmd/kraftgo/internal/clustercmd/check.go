@@ -155,7 +155,11 @@ func addMeasurements(t *output.Table, nodes []nodeReport) {
 		if n.ClockMs != nil {
 			clock = fmt.Sprintf("%+.3g ms", *n.ClockMs)
 		}
-		t.AddRow(id(n), clock, n.Host.OpenFiles, n.Host.MaxOpenFiles, operate.FormatBytes(n.Host.MaxMemoryBytes), operate.FormatBytes(n.Host.SwappedBytes))
+		memory, swapped := "unknown", "unknown"
+		if n.Host.MaxMemoryBytes > 0 { // both come from /proc
+			memory, swapped = operate.FormatBytes(n.Host.MaxMemoryBytes), operate.FormatBytes(n.Host.SwappedBytes)
+		}
+		t.AddRow(id(n), clock, countOrUnknown(n.Host.OpenFiles), countOrUnknown(n.Host.MaxOpenFiles), memory, swapped)
 	}
 	if peers == 0 {
 		return
@@ -171,4 +175,11 @@ func addMeasurements(t *output.Table, nodes []nodeReport) {
 			t.AddRow(id(n), p.Broker, micros(p.RoundTripMicros), rate(p.BytesPerSecond))
 		}
 	}
+}
+
+func countOrUnknown(count int64) any {
+	if count == 0 {
+		return "unknown"
+	}
+	return count
 }

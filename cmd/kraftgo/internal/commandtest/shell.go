@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"os"
+	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -27,7 +29,12 @@ func NewShell(t *testing.T) *Shell {
 		return strings.HasPrefix(v, "KRAFTGO_") || strings.HasPrefix(v, "KAFKA_")
 	})
 	sh := &Shell{variables: variables}
-	sh.Setenv(configDirVariable, t.TempDir())
+	dir := t.TempDir()
+	if runtime.GOOS == "darwin" { // a child process would use the developer's own profiles
+		sh.Setenv("HOME", dir)
+		dir = filepath.Join(dir, "Library", "Application Support")
+	}
+	sh.Setenv(configDirVariable, dir)
 	return sh
 }
 

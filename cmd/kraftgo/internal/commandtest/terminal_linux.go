@@ -32,3 +32,6 @@ func OpenTerminal(t *testing.T) (testEnd, commandEnd *os.File) {
 	t.Cleanup(func() { commandEnd.Close() })
 	return testEnd, commandEnd
 }
+
+// GetTermios is the request that reads the settings of a terminal.
+const GetTermios = unix.TCGETS

@@ -12,6 +12,7 @@ import (
 // The program knows public authorities on a system that has none. The test runs itself there, since
 // a process reads them only once.
 func TestPublicAuthoritiesWithoutASystemThatHasThem(t *testing.T) {
+	tier.NeedsLinux(t, "SSL_CERT_FILE")
 	tier.Second(t)
 	t.Parallel()
 	if os.Getenv("SSL_CERT_FILE") == os.DevNull {

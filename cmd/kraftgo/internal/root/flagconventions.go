@@ -25,7 +25,7 @@ func applyFlagConventions(list []*cli.Command) {
 	for _, name := range []string{"scrape", "alerts", "dashboard"} {
 		output.AddOut(find("metrics", name), output.WritePublicFile)
 	}
-	if runtime.GOOS != "linux" { // the remaining commands only print an error there
+	if runtime.GOOS != "linux" && runtime.GOOS != "darwin" { // the remaining commands only print an error there
 		return
 	}
 	addDryRun(find("storage", "repair"), "yes")

@@ -20,6 +20,7 @@ import (
 )
 
 func TestANodeStartsAndStopsWithAFullPipe(t *testing.T) {
+	tier.NeedsLinux(t, "the size of a pipe")
 	tier.Second(t)
 	t.Parallel()
 	read, write, err := os.Pipe()
@@ -28,7 +29,8 @@ func TestANodeStartsAndStopsWithAFullPipe(t *testing.T) {
 	}
 	defer read.Close()
 	defer write.Close()
-	size, err := unix.FcntlInt(write.Fd(), unix.F_GETPIPE_SZ, 0)
+	const getPipeSize = 0x408 // F_GETPIPE_SZ, which package unix lacks on macOS
+	size, err := unix.FcntlInt(write.Fd(), getPipeSize, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

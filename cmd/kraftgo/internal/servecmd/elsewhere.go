@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux && !darwin
 
 package servecmd
 
@@ -9,8 +9,8 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 )
 
-// Nodes run on Linux only. On other systems, a command that would run a node, or use the files of
-// one, does nothing but return an error. The error says that the command needs Linux.
+// Nodes run on Linux and macOS. On other systems, a command that would run a node, or use the files
+// of one, does nothing but return an error. The error says where to run the command.
 
 // DevCommand stands in for 'kraftgo dev'.
 func DevCommand() *cli.Command { return cmdline.LinuxCommand("dev") }

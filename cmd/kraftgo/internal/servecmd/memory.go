@@ -1,11 +1,12 @@
-//go:build linux
+//go:build linux || darwin
 
 package servecmd
 
 import (
 	"runtime/debug"
 	"sync"
-	"syscall"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
@@ -58,6 +59,6 @@ const ballastBytes = 16 << 20
 // releasePages gives the physical memory of a large new buffer back to the kernel. The runtime writes
 // zeros to all of such a buffer if any of its pages was in use before, which depends on chance.
 func releasePages(buffer []byte) []byte {
-	_ = syscall.Madvise(buffer, syscall.MADV_DONTNEED) // after a failure, the buffer just keeps its memory
+	_ = unix.Madvise(buffer, unix.MADV_DONTNEED) // after a failure, the buffer just keeps its memory
 	return buffer
 }

@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -30,6 +31,7 @@ func TestTheHeapIsLimited(t *testing.T) {
 
 // A page that the kernel has taken back reads as zeros.
 func TestThePagesOfABallastAreReleased(t *testing.T) {
+	tier.NeedsLinux(t, "pages that read as zeros after MADV_DONTNEED")
 	t.Parallel()
 	buffer, err := syscall.Mmap(-1, 0, ballastBytes, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -60,20 +59,7 @@ func TestASecretThatAllMayReadIsAcceptedOnlyOnAReadOnlyMount(t *testing.T) {
 	join := []string{"join", "--data", t.TempDir(), "--token-file", filepath.Join(dir, "token"), "--secret-file"}
 	sh.Fails(t, 1, "chmod o-rwx", append(join, filepath.Join(dir, "secret"))...)
 
-	runtime.LockOSThread() // for good: the thread and its mounts end with the test
-	if err := syscall.Unshare(syscall.CLONE_NEWNS); err != nil {
-		t.Skip("the rest needs the right to make a mount namespace:", err)
-	}
-	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
-		t.Skip("the rest needs the right to mount:", err)
-	}
-	if err := syscall.Mount(dir, dir, "", syscall.MS_BIND, ""); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = syscall.Unmount(dir, 0) }) // else the removal of dir fails, and says so
-	if err := syscall.Mount("", dir, "", syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY, ""); err != nil {
-		t.Fatal(err)
-	}
+	commandtest.MountReadOnly(t, dir)
 	if _, stderr, _ := sh.Run("", append(join, filepath.Join(dir, "secret"))...); strings.Count(stderr, "read-only mount") != 2 || !strings.Contains(stderr, "leave out --secret-file") {
 		t.Errorf("got %s; want both files accepted with a warning", stderr)
 	}
@@ -83,6 +69,7 @@ func TestASecretThatAllMayReadIsAcceptedOnlyOnAReadOnlyMount(t *testing.T) {
 // When a node is ready, its process has no token in its arguments or environment, where other
 // programs could read it. This holds for each way to give the token.
 func TestAProcessDoesNotShowItsToken(t *testing.T) {
+	tier.NeedsLinux(t, "/proc")
 	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)

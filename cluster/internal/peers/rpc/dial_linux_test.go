@@ -7,12 +7,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // When a network drops packets without an error, a connection breaks if sent bytes are not
 // acknowledged within the write timeout. With the system's own timeouts, it would break only after
 // minutes.
 func TestDialledConnectionsHaveAUserTimeout(t *testing.T) {
+	tier.NeedsLinux(t, "TCP_USER_TIMEOUT")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

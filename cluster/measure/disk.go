@@ -1,3 +1,5 @@
+//go:build linux || darwin
+
 package measure
 
 import (
@@ -10,8 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/kraftgo/kraftgo/storage/platform"
 	"github.com/kraftgo/kraftgo/storage/room"
 )
 
@@ -34,8 +35,8 @@ const (
 )
 
 // unsuitableFileSystems has the file systems that are not made for a broker's records, by the
-// number that the kernel has for them.
-var unsuitableFileSystems = map[int64]string{unix.TMPFS_MAGIC: "tmpfs", unix.RAMFS_MAGIC: "ramfs", unix.NFS_SUPER_MAGIC: "nfs", 0xff534d42: "cifs", 0xfe534d42: "smb2"}
+// number that Linux has for them. macOS has small numbers, which match none of these.
+var unsuitableFileSystems = map[int64]string{0x01021994: "tmpfs", 0x858458f6: "ramfs", 0x6969: "nfs", 0xff534d42: "cifs", 0xfe534d42: "smb2"}
 
 // Disk measures the disk of a directory. It writes at most 16 MiB, for less than a second if the
 // disk is not very slow, and removes what it has written.
@@ -90,8 +91,8 @@ func (d *Directory) measureRate(ctx context.Context, f *os.File) error {
 		if _, err := f.Write(chunk); err != nil {
 			return err
 		}
-		if err := unix.Fdatasync(int(f.Fd())); err != nil {
-			return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
+		if err := platform.SyncData(f, int(f.Fd())); err != nil {
+			return err
 		}
 		written += writeChunkBytes
 	}
@@ -110,8 +111,8 @@ func (d *Directory) measureSyncs(ctx context.Context, f *os.File) error {
 		if _, err := f.WriteAt(block, int64(len(times))*syncBytes); err != nil {
 			return err
 		}
-		if err := unix.Fdatasync(int(f.Fd())); err != nil {
-			return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
+		if err := platform.SyncData(f, int(f.Fd())); err != nil {
+			return err
 		}
 		times = append(times, time.Since(start).Microseconds())
 	}

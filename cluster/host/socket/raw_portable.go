@@ -1,9 +1,11 @@
-//go:build race
+//go:build unix && (!linux || portable || race)
 
 package socket
 
 import "syscall"
 
+// macOS supports system calls only through its C library, which package syscall uses.
+//
 // The race detector sees the system calls of package syscall, but not those of read and write in
 // raw.go. So with the race detector, read and write use package syscall. For example, one goroutine
 // sets a variable, and then writes to a connection. Another goroutine reads from the other end of

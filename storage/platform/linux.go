@@ -1,0 +1,107 @@
+//go:build linux && !portable
+
+package platform
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// IsLinux is false on other systems, and with the build tag "portable".
+const IsLinux = true
+
+// OpenDirect is the flag of open(2) for reads and writes past the page cache.
+const OpenDirect = unix.O_DIRECT
+
+// SendMore has the flags of sendmsg(2) for bytes that are to share a packet with the next ones.
+const SendMore = unix.MSG_MORE | unix.MSG_NOSIGNAL
+
+// SyncData makes the content of a file durable. fd is the descriptor of f.
+func SyncData(f *os.File, fd int) error {
+	for {
+		switch err := unix.Fdatasync(fd); err {
+		case nil:
+			return nil
+		case unix.EINTR:
+		default:
+			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
+		}
+	}
+}
+
+// WriteSync writes some of b, and makes these bytes durable.
+func WriteSync(fd int, b []byte, at int64) (int, error) {
+	return unix.Pwritev2(fd, [][]byte{b}, at, unix.RWF_DSYNC)
+}
+
+// HasSyncFS reports whether SyncFS exists and reports failed writes.
+func HasSyncFS() bool {
+	var name unix.Utsname
+	return unix.Uname(&name) == nil && reportsFailedWrites(unix.ByteSliceToString(name.Release[:]))
+}
+
+// reportsFailedWrites reports whether syncfs returns an error after a failed write in this release
+// of Linux.
+func reportsFailedWrites(release string) bool {
+	parts := strings.SplitN(release, ".", 3)
+	if len(parts) < 2 {
+		return false
+	}
+	major, err1 := strconv.Atoi(parts[0])
+	minor, err2 := strconv.Atoi(strings.TrimRight(parts[1], "-+abcdefghijklmnopqrstuvwxyz"))
+	return err1 == nil && err2 == nil && (major > 5 || major == 5 && minor >= 8)
+}
+
+// SyncFS makes the whole file system of a file durable.
+func SyncFS(fd int) error { return unix.Syncfs(fd) }
+
+// Allocate gives a range of a file its blocks without writing them.
+func Allocate(fd int, from, bytes int64) error { return unix.Fallocate(fd, 0, from, bytes) }
+
+// StartWriteback makes the kernel begin to write a range of a file to disk.
+func StartWriteback(fd int, from, bytes int64) {
+	_ = unix.SyncFileRange(fd, from, bytes, unix.SYNC_FILE_RANGE_WRITE) // only a hint
+}
+
+// DropCache discards the clean pages of a file from the page cache.
+func DropCache(fd int) {
+	_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) // fails only where files are in memory
+}
+
+// IsCold reports whether a read at a position may have to wait for the disk.
+func IsCold(fd int, position int64) bool {
+	var one [1]byte
+	n, _ := unix.Preadv2(fd, [][]byte{one[:]}, position, unix.RWF_NOWAIT)
+	return n != 1
+}
+
+// StartRead makes the kernel begin to read a range of a file into the page cache.
+func StartRead(fd int, from, bytes int64) {
+	_ = unix.Fadvise(fd, from, bytes, unix.FADV_WILLNEED) // only a hint
+}
+
+// LoadCache is StartRead, but waits for the bytes. It returns false if it could not try.
+func LoadCache(fd int, from, bytes int64) bool {
+	sink, err := unix.Open(os.DevNull, unix.O_WRONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(sink)
+	_ = unix.Fadvise(fd, 0, 0, unix.FADV_SEQUENTIAL)  // doubles the size of the kernel's reads
+	_, _ = unix.Sendfile(sink, fd, &from, int(bytes)) // copies nothing
+	return true
+}
+
+// SetUserTimeout makes a TCP connection break when sent bytes stay unacknowledged for so long.
+func SetUserTimeout(fd int, timeout time.Duration) error {
+	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds()))
+}
+
+// DieWithParent returns the attributes of a child process that is killed when the thread that has
+// started it ends.
+func DieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
