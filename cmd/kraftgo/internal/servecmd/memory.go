@@ -3,8 +3,10 @@
 package servecmd
 
 import (
+	"os"
 	"runtime/debug"
 	"sync"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -59,6 +61,11 @@ const ballastBytes = 16 << 20
 // releasePages gives the physical memory of a large new buffer back to the kernel. The runtime writes
 // zeros to all of such a buffer if any of its pages was in use before, which depends on chance.
 func releasePages(buffer []byte) []byte {
-	_ = unix.Madvise(buffer, unix.MADV_DONTNEED) // after a failure, the buffer just keeps its memory
+	// The range must begin at a page. Go aligns a buffer to 8 KiB, and Arm has pages of up to 64 KiB.
+	// It must end at one too, or the kernel would round it up, and wipe the next object.
+	page := os.Getpagesize()
+	pages := buffer[-int(uintptr(unsafe.Pointer(&buffer[0])))&(page-1):]
+	pages = pages[:len(pages)/page*page]
+	_ = unix.Madvise(pages, unix.MADV_DONTNEED) // after a failure, the buffer just keeps its memory
 	return buffer
 }

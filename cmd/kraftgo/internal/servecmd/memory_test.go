@@ -39,6 +39,12 @@ func TestThePagesOfABallastAreReleased(t *testing.T) {
 	}
 	defer syscall.Munmap(buffer)
 	buffer[0], buffer[ballastBytes-1] = 1, 1
+	const middle = ballastBytes / 2
+	buffer[middle] = 1
+	releasePages(buffer[1 : ballastBytes-1])
+	if got := []byte{buffer[0], buffer[middle], buffer[ballastBytes-1]}; !bytes.Equal(got, []byte{1, 0, 1}) {
+		t.Errorf("the bytes before, in and after an unaligned buffer are %v, want only the second one released", got)
+	}
 	if at := bytes.IndexByte(releasePages(buffer), 1); at >= 0 {
 		t.Errorf("the page of byte %d is still in memory", at)
 	}
