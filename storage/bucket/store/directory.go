@@ -133,6 +133,10 @@ func (d Directory) list(ctx context.Context, folder, after string, yield func(st
 	}
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
+		// No object is hidden. macOS adds files such as .DS_Store, and folders that cannot be read.
+		if strings.HasPrefix(e.Name(), ".") {
+			continue
+		}
 		if e.IsDir() && e.Name() != "lost+found" {
 			names = append(names, folder+e.Name()+"/")
 		} else if name := folder + e.Name(); !e.IsDir() && name > after {
