@@ -17,6 +17,9 @@ var standInClasses = map[string]string{
 	"kafka-broker-api-versions": "org.apache.kafka.tools.BrokerApiVersionsCommand",
 	"kafka-cluster":             "org.apache.kafka.tools.ClusterTool",
 	"kafka-console-producer":    "org.apache.kafka.tools.ConsoleProducer",
+	"kafka-console-consumer":    "org.apache.kafka.tools.consumer.ConsoleConsumer",
+	"kafka-consumer-groups":     "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+	"kafka-configs":             "kafka.admin.ConfigCommand",
 	"kafka-storage":             "kafka.tools.StorageTool",
 }
 
@@ -35,7 +38,7 @@ func comparableOutput(text string) string {
 // In a line, OWN is a name that differs between the two.
 func TestClientToolsAgreeWithTheirStandIns(t *testing.T) {
 	tier.Second(t)
-	kafka, node, dir := kafkaTools(t), startNode(t), t.TempDir()
+	kafka, node, dir := kafkaTools(t), startNode(t, "--set", "group.initial.rebalance.delay.ms=0"), t.TempDir()
 	for _, own := range []string{"ofkafka", "ofstandin"} {
 		settings := "node.id=1\nprocess.roles=broker\ncontroller.listener.names=CONTROLLER\ncontroller.quorum.voters=2@localhost:1\nlog.dirs=" + filepath.Join(dir, own)
 		if err := os.WriteFile(filepath.Join(dir, own+".properties"), []byte(settings), 0o600); err != nil {
@@ -51,6 +54,8 @@ func TestClientToolsAgreeWithTheirStandIns(t *testing.T) {
 	}
 	server := " --bootstrap-server " + node.clientAddr
 	topics, format := "kafka-topics"+server, "kafka-storage format -t 4L6g3nShT-eMCtK--X86sw -c "+dir+"/OWN.properties"
+	consume, groups, configs := "kafka-console-consumer"+server, "kafka-consumer-groups"+server, "kafka-configs"+server
+	printAll := strings.ReplaceAll(" timestamp=true partition=true offset=true headers=true key=true", " ", " --formatter-property print.")
 	for _, line := range []string{
 		topics + " --list --exclude-internal",
 		topics + " --create --topic OWN --partitions 2 --replication-factor 1 --config cleanup.policy=compact,delete --config retention.ms=9000000",
@@ -64,6 +69,19 @@ func TestClientToolsAgreeWithTheirStandIns(t *testing.T) {
 		topics + " --delete --topic OWN",
 		topics + " --delete --topic OWN",
 		"kafka-console-producer -topic linesOWN --reader-property parse.key=true --reader-property key.separator=:" + server,
+		consume + " --topic linesofkafka --group shopOWN --from-beginning --max-messages 1" + printAll,
+		consume + " --include lines.*kafka --group shopOWN --max-messages 1 --formatter-property print.key=true --formatter-property key.separator=-",
+		groups + " --describe --all-groups",
+		groups + " --describe --all-groups --state",
+		groups + " --describe --all-groups --members",
+		groups + " --reset-offsets --group shopofkafka --topic linesofkafka:0 --to-datetime 2020-01-31T12:00:00.000 --execute",
+		groups + " --delete --group shopOWN",
+		configs + " --alter --topic linesOWN --add-config retention.ms=9000000,cleanup.policy=[compact,delete]",
+		configs + " --describe --entity-type topics --entity-name linesOWN --all",
+		configs + " --alter --entity-type brokers --entity-default --add-config log.retention.ms=99999999",
+		configs + " --describe --entity-type brokers",
+		configs + " --alter --entity-type users --entity-default --entity-type clients --entity-name OWN --add-config producer_byte_rate=20000000",
+		configs + " --describe --user-defaults --client OWN",
 		"kafka-broker-api-versions" + server,
 		"kafka-cluster cluster-id" + server,
 		"kafka-storage random-uuid", format, format, format + " --ignore-formatted",

@@ -12,6 +12,7 @@ import (
 // arguments are those of one call of a tool.
 type arguments struct {
 	flags map[string][]string // the values, by the first name of the flag
+	order []string            // the first names of the flags, in the order of the command line
 	words []string
 }
 
@@ -64,6 +65,7 @@ func parseArguments(flagList string, words []string) (arguments, error) {
 			value = words[0]
 		}
 		a.flags[f.names[0]] = append(a.flags[f.names[0]], value)
+		a.order = append(a.order, f.names[0])
 	}
 	return a, nil
 }
@@ -98,3 +100,38 @@ func (a arguments) count(name string, bits int) (int, error) {
 	}
 	return int(n), nil
 }
+
+// number returns the value of a flag as a number of 32 bits, or -1 without the flag.
+func (a arguments) number(name string) (int, error) {
+	if !a.has(name) {
+		return -1, nil
+	}
+	n, err := strconv.ParseInt(a.value(name), 10, 32)
+	if err != nil {
+		return 0, fmt.Errorf("--%s %q: want a number", name, a.value(name))
+	}
+	return int(n), nil
+}
+
+// oneOf returns that one of some flags that the command line has.
+func (a arguments) oneOf(names ...string) (string, error) {
+	if given := a.given(names...); len(given) == 1 {
+		return given[0], nil
+	}
+	last := len(names) - 1
+	return "", fmt.Errorf("give exactly one of --%s and --%s", strings.Join(names[:last], ", --"), names[last])
+}
+
+// allowOnly refuses all flags but an action, those that it takes, and those for the connection.
+func (a arguments) allowOnly(action, takes string) error {
+	allowed := append(strings.Fields(takes), action, "bootstrap-server", "command-config")
+	for _, name := range a.order {
+		if !slices.Contains(allowed, name) {
+			return fmt.Errorf("%w --%s with --%s", errUnsupported, action, name)
+		}
+	}
+	return nil
+}
+
+// isTrue reads the value of a property as Kafka's tools do.
+func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }

@@ -21,7 +21,10 @@ var tools = map[string]tool{
 	"cub":                       {"bootstrap-server|bootstrap_broker_list|b= command-config|config|c=", awaitBrokers},
 	"kafka-broker-api-versions": {"bootstrap-server= command-config=", printAPIVersions},
 	"kafka-cluster":             {"bootstrap-server|b= command-config|config|c=", printClusterID},
-	"kafka-console-producer":    {"bootstrap-server|broker-list= command-config|producer.config= topic= property|reader-property=...", produceLines},
+	"kafka-configs":             {configsFlags, runConfigs},
+	"kafka-console-consumer":    {consumerFlags, consumeRecords},
+	"kafka-console-producer":    {producerFlags, produceLines},
+	"kafka-consumer-groups":     {groupsFlags, runGroups},
 	"kafka-storage":             {storageFlags, runStorage},
 	"kafka-topics":              {topicsFlags, runTopics},
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/kafkaimage"
+	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
@@ -29,12 +32,35 @@ func clientSettings(c *cli.Context, a arguments) (connection.Settings, error) {
 	}
 	properties, err := props.Read(c, a.value("command-config"))
 	if err == nil {
+		properties = withInlineProperties(a, properties)
 		err = addJavaLogin(c, properties)
 	}
 	if err != nil {
 		return connection.Settings{}, err
 	}
 	return connection.SettingsOf(c, a.value("bootstrap-server"), true, a.value("command-config"), properties)
+}
+
+// checkInlineProperties refuses a --command-property that is neither for the connection nor one of the tool's own.
+func checkInlineProperties(a arguments, own ...string) error {
+	known := slices.Concat(own, clientlogin.Properties, []string{"client.id", "client.rack"})
+	for _, pair := range a.flags["command-property"] {
+		if name, _, _ := strings.Cut(pair, "="); !slices.Contains(known, name) {
+			return fmt.Errorf("%w the client property %q", errUnsupported, name)
+		}
+	}
+	return nil
+}
+
+// withInlineProperties returns the properties of a file, overridden by those of --command-property.
+func withInlineProperties(a arguments, ofFile map[string]string) map[string]string {
+	properties := map[string]string{}
+	maps.Copy(properties, ofFile)
+	for _, pair := range a.flags["command-property"] {
+		name, value, _ := strings.Cut(pair, "=")
+		properties[name] = value
+	}
+	return properties
 }
 
 // addJavaLogin adds the login of a JAAS file to properties that need one.

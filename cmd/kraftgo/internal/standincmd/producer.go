@@ -10,7 +10,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
 )
+
+const producerFlags = "bootstrap-server|broker-list= command-config|producer.config= command-property|producer-property=... topic= property|reader-property=..."
 
 // maxLineBytes is the default max.request.size of Kafka's producer.
 const maxLineBytes = 1 << 20
@@ -18,7 +22,7 @@ const maxLineBytes = 1 << 20
 // produceLines is kafka-console-producer. Unlike that tool, it fails if a record is refused.
 func produceLines(c *cli.Context, a arguments) error {
 	separator, err := keySeparator(a)
-	if err = errors.Join(err, a.require("topic")); err != nil {
+	if err = errors.Join(err, a.require("topic"), checkInlineProperties(a, "acks")); err != nil {
 		return err
 	}
 	s, err := connect(c, a)
@@ -35,8 +39,15 @@ func produceLines(c *cli.Context, a arguments) error {
 	var sent kgo.FirstErrPromise
 	lines := bufio.NewScanner(c.App.Reader)
 	lines.Buffer(nil, maxLineBytes)
+	isTyped := terminal.Is(c.App.Reader) && terminal.Is(c.App.Writer)
+	readLine := func() bool {
+		if isTyped {
+			fmt.Fprint(c.App.Writer, ">")
+		}
+		return lines.Scan()
+	}
 	number := 1
-	for ; lines.Scan(); number++ {
+	for ; readLine(); number++ {
 		record := &kgo.Record{Topic: a.value("topic"), Value: []byte(lines.Text())}
 		if separator != nil {
 			var hasKey bool
@@ -45,6 +56,10 @@ func produceLines(c *cli.Context, a arguments) error {
 			}
 		}
 		client.Produce(c.Context, record, sent.Promise())
+		// A user ends with Ctrl-C, and would never see an error that waits for the end of the input.
+		if isTyped && sent.Err() != nil {
+			break
+		}
 	}
 	if err := lines.Err(); err != nil {
 		return errors.Join(sent.Err(), fmt.Errorf("read line %d, which may have 1 MiB: %w; only the lines before it were sent", number, err))
@@ -58,7 +73,7 @@ func keySeparator(a arguments) ([]byte, error) {
 	for _, pair := range a.flags["property"] {
 		switch name, value, _ := strings.Cut(pair, "="); name {
 		case "parse.key":
-			hasKeys = strings.EqualFold(strings.TrimSpace(value), "true")
+			hasKeys = isTrue(value)
 		case "key.separator":
 			separator = value
 		default:

@@ -1,6 +1,7 @@
 package standincmd
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -46,6 +47,52 @@ func TestToolsPrintWhatScriptsSearchFor(t *testing.T) {
 	sh.Ends(t, 0, "", standIn+"kafka-topics --list --bootstrap-server "+address, "__consumer_offsets")
 }
 
+// The expected output is that of Kafka's tools, with which cluster/e2e compares more.
+func TestQuickStartContinues(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	server := " --bootstrap-server " + sh.StartBroker(t, map[string]string{"group.initial.rebalance.delay.ms": "0"}).Client()
+	const (
+		produce = "kafka-console-producer --topic orders --property parse.key=true --property key.separator=: --producer-property acks=all"
+		consume = "kafka-console-consumer --topic orders --timeout-ms 60000 --max-messages 1"
+		groups  = "kafka-consumer-groups --group shop"
+		reset   = "\nGROUP           TOPIC           PARTITION  NEW-OFFSET\nshop            orders          0          "
+	)
+	for _, step := range [][2]string{
+		{"kafka-topics --create --topic orders --partitions 1", "Created topic orders.\n"},
+		{produce, ""},
+		{consume + " --group shop --from-beginning --property print.key=true --property print.headers=true", "NO_HEADERS\ta\t1\n"},
+		{groups + " --reset-offsets --topic orders:0 --to-earliest", reset + "0\n"},
+		{consume + " --group shop --consumer-property enable.auto.commit=false", "2\n"},
+		{consume + " --consumer-property group.id=shop", "2\n"},
+		{groups + " --reset-offsets --all-topics --shift-by -2 --execute", reset + "0\n"},
+		{consume + " --group shop", "1\n"},
+		{consume + " --partition 0 --offset 2 --property print.offset=true", "Offset:2\t3\n"},
+		{"kafka-console-consumer --topic orders --partition 0 --timeout-ms 1", ""},
+		{"kafka-consumer-groups --list", "shop\n"},
+		{groups + " --delete", "Deletion of requested consumer groups ('shop') was successful.\n"},
+		{"kafka-configs --alter --entity-name orders --entity-type topics --add-config cleanup.policy=[compact,delete],retention.ms=9000000", "Completed updating config for topic orders.\n"},
+		{"kafka-configs --alter --topic orders --delete-config cleanup.policy", "Completed updating config for topic orders.\n"},
+		{"kafka-configs --describe --topic orders", "Dynamic configs for topic orders are:\n  retention.ms=9000000 sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:retention.ms=9000000}\n"},
+		{"kafka-configs --alter --user al --add-config SCRAM-SHA-256=[iterations=8192,password=a=b,c]", "Completed updating config for user al.\n"},
+		{"kafka-configs --alter --user al --add-config consumer_byte_rate=20000000", "Completed updating config for user al.\n"},
+		{"kafka-configs --describe --entity-type users", "Quota configs for user-principal 'al' are consumer_byte_rate=2.0E7\nSCRAM credential configs for user-principal 'al' are SCRAM-SHA-256=iterations=8192\n"},
+	} {
+		if got := sh.Must(t, "a:1\nb:2\nc:3\n", strings.Fields(standIn+step[0]+server)...); got != step[1] {
+			t.Errorf("%s printed %q, want %q", step[0], got, step[1])
+		}
+	}
+
+	// A group that has read nothing continues where it began.
+	idle := sh.Start(t, strings.Fields(standIn+consume+" --group shop"+server)...)
+	sh.WaitForOutput(t, "3               3               0               console-consumer-", strings.Fields(standIn+groups+" --describe"+server)...)
+	sh.Ends(t, 1, "", standIn+groups+" --reset-offsets --all-topics --to-earliest --execute"+server, "has members")
+	idle.Signal(t, os.Interrupt)
+	idle.WaitForExit(t, 0)
+	sh.Ends(t, 0, "d:meanwhile\n", standIn+produce+server)
+	sh.Ends(t, 0, "", standIn+consume+" --group shop"+server, "meanwhile", "Processed a total of 1 messages")
+}
+
 func TestWhatHasNoStandInFails(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
@@ -61,10 +108,23 @@ func TestWhatHasNoStandInFails(t *testing.T) {
 		"kafka-topics --list --command-config=" + nowhere:   "--command-config is missing or empty",
 		"kafka-broker-api-versions" + nowhere:               "no broker",
 		"kafka-cluster unregister" + nowhere:                "use 'kraftgo cluster'",
-		"kafka-console-producer --producer-property=a=hush": `the flag "--producer-property"`,
+		"kafka-console-producer --producer-property=a=hush": `the client property "a"`,
 		"cub kafka-ready -s SSL 1 1" + nowhere:              `the flag "-s"`,
 
 		"kafka-storage format -t a -c /dev/null -S SCRAM-SHA-512=[name=a,password=hush,iterations=8192]": "4096 iterations",
+
+		"kafka-console-consumer --topic a --skip-message-on-error":     `the flag "--skip-message-on-error"; use 'kraftgo consume'`,
+		"kafka-console-consumer --topic a --formatter Own":             `--formatter "Own"`,
+		"kafka-console-consumer --topic a --property print.epoch=true": `the property "print.epoch"`,
+		"kafka-console-consumer --topic a --offset 1":                  "--offset needs --partition",
+		"kafka-consumer-groups --describe --group a --verbose":         `the flag "--verbose"; use 'kraftgo group'`,
+		"kafka-consumer-groups --delete --group a --topic b":           "--delete with --topic",
+		"kafka-consumer-groups --delete --group a --dry-run":           "--delete with --dry-run",
+		"kafka-consumer-groups --reset-offsets --group a --all-topics": "exactly one of --to-earliest",
+		"kafka-configs --describe --entity-type ips":                   `--entity-type "ips"`,
+		"kafka-configs --alter --entity-type brokers --add-config a=b": "needs --entity-name",
+		"kafka-configs --alter --broker= --add-config a=b":             "--broker is missing or empty",
+		"kafka-configs --alter --user a --add-config a=[password=hush": "want NAME=VALUE",
 	} {
 		if _, stderr, code := sh.Run("", strings.Fields(standIn+line)...); code != 1 || !strings.Contains(stderr, want) || strings.Contains(stderr, "hush") {
 			t.Errorf("%s: exit %d with %q, want 1 with %q and no password", line, code, stderr, want)

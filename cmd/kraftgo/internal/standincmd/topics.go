@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -44,18 +43,16 @@ var topicActions = map[string]struct {
 
 // runTopics is kafka-topics.
 func runTopics(c *cli.Context, a arguments) (err error) {
-	names := a.given(slices.Collect(maps.Keys(topicActions))...)
-	if len(names) != 1 {
-		return errors.New("give exactly one of --list, --create, --describe, --alter and --delete")
+	name, err := a.oneOf("list", "create", "describe", "alter", "delete")
+	if err != nil {
+		return err
 	}
-	action, call := topicActions[names[0]], &topicsCall{arguments: a, out: c.App.Writer}
+	action, call := topicActions[name], &topicsCall{arguments: a, out: c.App.Writer}
 	if err := a.require(strings.Fields(action.needs)...); err != nil {
 		return err
 	}
-	for _, name := range a.given("partitions", "replication-factor", "config", "if-exists", "if-not-exists", "exclude-internal") {
-		if !slices.Contains(strings.Fields(action.needs+" "+action.takes), name) {
-			return fmt.Errorf("%w --%s with --%s", errUnsupported, names[0], name)
-		}
+	if err := a.allowOnly(name, "topic "+action.needs+" "+action.takes); err != nil {
+		return err
 	}
 	if call.shape, err = readShape(a); err != nil {
 		return err

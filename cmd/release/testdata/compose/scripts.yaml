@@ -44,6 +44,11 @@ services:
         kafka-broker-api-versions --bootstrap-server apache:9092 | grep 'id: 7 rack: dotted'
         cub kafka-ready -b confluent:9092 -c login.properties 1 60
         echo order | kafka-console-producer --bootstrap-server confluent:9092 --producer.config login.properties --topic orders
+        kafka-configs --bootstrap-server confluent:9092 --command-config login.properties --alter --user till --add-config 'SCRAM-SHA-512=[password=a,b=c]'
+        kafka-console-consumer --bootstrap-server confluent:9092 --consumer.config login.properties --topic orders --group till --from-beginning \
+          --consumer-property 'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="till" password="a,b=c";' \
+          --max-messages 1 | grep -c order
+        kafka-consumer-groups --bootstrap-server confluent:9092 --command-config login.properties --describe --group till | grep 'till  *orders'
         kraftgo consume orders --from start --until end -b confluent:9092 --command-config login.properties
 volumes:
   data:

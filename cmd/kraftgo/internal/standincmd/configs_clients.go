@@ -1,0 +1,151 @@
+package standincmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+)
+
+// This file is kafka-configs for users and clients, which have quotas and passwords in place of settings.
+
+var quotaKinds = map[string]string{"user": operate.QuotaUser, "client": operate.QuotaClientID}
+
+// hasPasswords reports whether the call is about users alone, and not about their default.
+func (k *configsCall) hasPasswords() bool {
+	return len(k.entities) == 1 && k.entities[0].kind == "user" && !k.entities[0].isDefault
+}
+
+func (k *configsCall) alterClients() error {
+	quotas := slices.DeleteFunc(slices.Clone(k.changes), func(c operate.SettingChange) bool { return strings.HasPrefix(c.Name, "SCRAM-") })
+	switch {
+	case len(quotas) == len(k.changes):
+		return k.alterQuotas()
+	case len(quotas) > 0:
+		return errors.New("passwords and quotas cannot change together; call the tool once for each")
+	case !k.hasPasswords():
+		return errors.New("a password needs --entity-type users with --entity-name, and no client")
+	}
+	for _, change := range k.changes {
+		if err := k.alterPassword(k.entities[0].name, change); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var passwordForm = regexp.MustCompile(`^(?:iterations=(\d{1,9}),)?password=(.+)$`)
+
+func (k *configsCall) alterPassword(user string, change operate.SettingChange) error {
+	if change.Value == nil {
+		return k.Cluster.DeletePassword(k.Ctx, user, change.Name)
+	}
+	parts := passwordForm.FindStringSubmatch(*change.Value)
+	if parts == nil {
+		return fmt.Errorf("--add-config: want %s=[password=PASSWORD] or %[1]s=[iterations=8192,password=PASSWORD]", change.Name)
+	}
+	iterations, _ := strconv.Atoi(cmp.Or(parts[1], "4096")) // the pattern matches only digits
+	if iterations < operate.MinIterations || iterations > operate.MaxIterations {
+		return fmt.Errorf("iterations=%d: want %d to %d", iterations, operate.MinIterations, operate.MaxIterations)
+	}
+	return k.Cluster.SetPassword(k.Ctx, user, parts[2], operate.Credential{Mechanism: change.Name, Iterations: int32(iterations)})
+}
+
+func (k *configsCall) alterQuotas() error {
+	owner := operate.QuotaEntity{}
+	for _, e := range k.entities {
+		owner[quotaKinds[e.kind]] = nil
+		if !e.isDefault {
+			owner[quotaKinds[e.kind]] = &e.name
+		}
+	}
+	existing, err := k.chosenQuotas()
+	if err != nil {
+		return err
+	}
+	added := map[string]float64{}
+	var removed []string
+	for _, change := range k.changes {
+		switch {
+		case change.Value != nil:
+			if added[change.Name], err = strconv.ParseFloat(*change.Value, 64); err != nil {
+				return fmt.Errorf("--add-config: the quota %s needs a number", change.Name)
+			}
+		case len(existing) == 0 || existing[0].Values[change.Name] == 0:
+			return fmt.Errorf("%s has no quota %q; --describe shows those that are set", owner, change.Name)
+		default:
+			removed = append(removed, change.Name)
+		}
+	}
+	if len(added) > 0 {
+		err = k.Cluster.SetQuotas(k.Ctx, owner, added)
+	}
+	if err == nil && removed != nil {
+		_, err = k.Cluster.RemoveQuotas(k.Ctx, owner, removed...)
+	}
+	return err
+}
+
+// chosenQuotas returns the quotas of the call's entities.
+func (k *configsCall) chosenQuotas() ([]operate.Quotas, error) {
+	all, err := k.Cluster.Quotas(k.Ctx)
+	return slices.DeleteFunc(all, func(q operate.Quotas) bool {
+		return len(q.Entity) != len(k.entities) || slices.ContainsFunc(k.entities, func(e entity) bool { return !e.matches(q.Entity) })
+	}), err
+}
+
+func (e entity) matches(owner operate.QuotaEntity) bool {
+	name, hasKind := owner[quotaKinds[e.kind]]
+	switch {
+	case !hasKind || e.isAll():
+		return hasKind
+	case e.isDefault:
+		return name == nil
+	}
+	return name != nil && *name == e.name
+}
+
+func (k *configsCall) describeClients() error {
+	quotas, err := k.chosenQuotas()
+	for _, q := range quotas {
+		fmt.Fprintln(k.out, escape.Line(quotaLine(q)))
+	}
+	if err != nil || !k.hasPasswords() {
+		return err
+	}
+	var names []string
+	if user := k.entities[0]; !user.isAll() {
+		names = []string{user.name}
+	}
+	users, err := k.Cluster.Users(k.Ctx, names...)
+	for _, user := range users {
+		var pairs []string
+		for _, c := range user.Credentials {
+			pairs = append(pairs, fmt.Sprint(c.Mechanism, "=iterations=", c.Iterations))
+		}
+		fmt.Fprintf(k.out, "SCRAM credential configs for user-principal '%s' are %s\n", escape.Line(user.Name), strings.Join(pairs, ", "))
+	}
+	return err
+}
+
+func quotaLine(q operate.Quotas) string {
+	var owners, pairs []string
+	for _, kind := range []struct{ key, word string }{{operate.QuotaUser, "user-principal"}, {operate.QuotaClientID, "client-id"}} {
+		if name, hasKind := q.Entity[kind.key]; name != nil {
+			owners = append(owners, kind.word+" '"+*name+"'")
+		} else if hasKind {
+			owners = append(owners, "the default "+kind.word)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.Values)) {
+		pairs = append(pairs, name+"="+javaDouble(q.Values[name]))
+	}
+	return "Quota configs for " + strings.Join(owners, ", ") + " are " + strings.Join(pairs, ", ")
+}
