@@ -59,7 +59,7 @@ func TestWrongNodesAreRefused(t *testing.T) {
 		nodetest.WantStartError(t, cluster.Config{Data: empty(), Join: true, Seeds: []string{withSecret.Gossip()}}, "the cluster has a secret", "--secret-file", "cluster token")
 	})
 	t.Run("another secret", func(t *testing.T) {
-		nodetest.WantStartError(t, cluster.Config{Data: empty(), Join: true, Seeds: []string{withSecret.Gossip()}, Secret: []byte("what might it be, then?")}, "copy the secret file of the cluster's nodes")
+		nodetest.WantStartError(t, cluster.Config{Data: empty(), Join: true, Seeds: []string{withSecret.Gossip()}, Secret: []byte("what might it be, then?")}, "all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET")
 	})
 	t.Run("beyond loopback without a secret", func(t *testing.T) {
 		for _, listener := range []string{"internal.listener", "gossip.listener"} {
@@ -101,7 +101,7 @@ func TestWrongNodesAreRefused(t *testing.T) {
 		if err := os.Remove(filepath.Join(dir, "secrets.json")); err != nil { // with this file, the node would treat the other secret as a new one
 			t.Fatal(err)
 		}
-		nodetest.WantStartError(t, cluster.Config{Data: dir, Seeds: []string{withSecret.Gossip()}, Secret: []byte("what might it be, then?")}, "copy the secret file of the cluster's nodes")
+		nodetest.WantStartError(t, cluster.Config{Data: dir, Seeds: []string{withSecret.Gossip()}, Secret: []byte("what might it be, then?")}, "all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET")
 		if kept, err := os.ReadFile(filepath.Join(dir, "secret")); err != nil || string(kept) != "all nodes know this secret\n" {
 			t.Errorf("the directory has the secret %q (%v), want the one that it had", kept, err)
 		}
@@ -161,7 +161,7 @@ func TestAMemberWithAnotherSecret(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	nodetest.WantStartError(t, cluster.Config{Data: b.Dir(), Secret: []byte("what might it be, then?")}, "seed "+a.Gossip(), "copy the secret file of the cluster's nodes")
+	nodetest.WantStartError(t, cluster.Config{Data: b.Dir(), Secret: []byte("what might it be, then?")}, "seed "+a.Gossip(), "all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET")
 	if err := b.Resume(withRightSecret); err != nil {
 		t.Fatal(err)
 	}

@@ -192,7 +192,7 @@ func (b *binder) advertised(listener string) (string, error) {
 		return "", fmt.Errorf("%s address: %w", listener, err)
 	}
 	if !b.hasSecret && !IsLoopback(host) {
-		return "", fmt.Errorf("other machines can reach the %s listener at %s, and the cluster has no secret: any program that reaches it could join the cluster and take its data. Give all nodes --secret-file FILE, or listen on 127.0.0.1", listener, bound)
+		return "", fmt.Errorf("other machines can reach the %s listener at %s, and the cluster has no secret: any program that reaches it could join the cluster and take its data. Give all nodes --secret-file FILE or KRAFTGO_CLUSTER_SECRET, or listen on 127.0.0.1", listener, bound)
 	}
 	if a, ok := b.settings[listener+".advertised.listener"]; ok && a != "" {
 		givenHost, givenPort, err := net.SplitHostPort(a)

@@ -213,7 +213,7 @@ func TestNodesOfOtherClustersAreRefused(t *testing.T) {
 	otherCluster := start(t, 3, 1, combine(withSecret("a secret that all know"), withSeeds(a), func(o *Options) { o.Self.Cluster = "c2" }))
 	wrongSecret := start(t, 4, 1, combine(withSecret("another secret altogether"), withSeeds(a)))
 	wait.Until(t, "both nodes are refused", func() bool {
-		return strings.Contains(otherCluster.log.String(), "give the node a seed of its own cluster") && strings.Contains(wrongSecret.log.String(), "copy the secret file of the cluster's nodes")
+		return strings.Contains(otherCluster.log.String(), "give the node a seed of its own cluster") && strings.Contains(wrongSecret.log.String(), "all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET")
 	})
 	if !a.sees(1, 2) || !b.sees(1, 2) || !otherCluster.sees(3) || !wrongSecret.sees(4) {
 		t.Fatalf("node 1 sees %v, and node 2 sees %v; want both to see nodes 1 and 2. Node 3 sees %v, and node 4 sees %v; want each to see only itself, since both are refused", a.Members(), b.Members(), otherCluster.Members(), wrongSecret.Members())
@@ -367,7 +367,7 @@ func TestHello(t *testing.T) {
 	}{
 		"only the seed has a secret":                   {encrypted.address(), "", ErrSecret, "the cluster has a secret, and this node has none; give this node --secret-file", true},
 		"only the new node has a secret":               {plain.address(), "a secret that all know", ErrSecret, "the cluster has no secret", true},
-		"the two have different secrets":               {encrypted.address(), "another secret altogether", ErrSecret, "copy the secret file of the cluster's nodes", true},
+		"the two have different secrets":               {encrypted.address(), "another secret altogether", ErrSecret, "all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET", true},
 		"the seed's port is one for HTTP":              {serveReply("HTTP/1.1 400 Bad Request\r\n"), "", ErrNotGossip, "give the address that the node prints as gossip=", false},
 		"the seed closes the connection":               {serveReply(""), "", ErrNotGossip, "give the address that the node prints as gossip=", false},
 		"the seed does not know this version of hello": {serveReply(string([]byte{helloBadVersion})), "", ErrVersion, "give both nodes the same kraftgo", true},

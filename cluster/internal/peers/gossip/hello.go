@@ -197,11 +197,11 @@ func readStatus(c net.Conn) error {
 	case helloOK:
 		return nil
 	case helloNeedsSecret:
-		return fmt.Errorf("%w: the cluster has a secret, and this node has none; give this node --secret-file, or join with a token of 'kraftgo cluster token'", ErrSecret)
+		return fmt.Errorf("%w: the cluster has a secret, and this node has none; give this node --secret-file or KRAFTGO_CLUSTER_SECRET, or join with a token of 'kraftgo cluster token'", ErrSecret)
 	case helloSeedHasNoSecret:
 		return fmt.Errorf("%w: the cluster has no secret, and this node was given one; leave it out, or give the cluster's nodes the same secret", ErrSecret)
 	case helloBadSecret:
-		return fmt.Errorf("%w: the cluster has another secret than this node; copy the secret file of the cluster's nodes", ErrSecret)
+		return fmt.Errorf("%w: the cluster has another secret than this node; all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET", ErrSecret)
 	case helloAssembling:
 		return ErrAssembling
 	case helloBadVersion:

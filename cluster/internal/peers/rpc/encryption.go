@@ -36,7 +36,7 @@ func (o *Options) encryptDialled(ctx context.Context, conn net.Conn) (net.Conn, 
 		var plain tls.RecordHeaderError
 		switch {
 		case strings.Contains(err.Error(), "no application protocol"):
-			return nil, nil, fmt.Errorf("%w: the other node has another secret; all nodes need the same --secret-file", ErrSecret)
+			return nil, nil, fmt.Errorf("%w: the other node has another secret; all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET", ErrSecret)
 		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.As(err, &plain):
 			return nil, nil, fmt.Errorf("%w, or one that cannot encrypt: the node at this address has no --secret-file or runs a kraftgo before 0.2, or another program listens there", ErrNotKraftgo)
 		}

@@ -200,7 +200,7 @@ func (o *Options) dialHandshake(c net.Conn, secret []byte, k Kind, expectedDirec
 	if !hmac.Equal(proof, computeProof(secret, "acceptor", transcript)) || theirs.hasSecret != h.hasSecret {
 		// This node refuses the other side, which has proved nothing. The other side still gets the
 		// reason, since it would refuse this node for the same reason.
-		return theirs.identity, refuse(c, badSecret, "the two nodes do not prove that they know the same secret; all nodes need the same --secret-file")
+		return theirs.identity, refuse(c, badSecret, "the two nodes do not prove that they know the same secret; all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET")
 	}
 	if s, why := o.verify(h, theirs, expectedDirectory); s != accepted {
 		return theirs.identity, refuse(c, s, why)
@@ -286,7 +286,7 @@ func (o *Options) acceptHandshake(c net.Conn, secret []byte, refusePlain bool) (
 	}
 	switch {
 	case theirs.hasSecret != ours.hasSecret:
-		return 0, theirs.identity, refuse(c, badSecret, "one of the two nodes has a secret, the other none; all nodes need the same --secret-file")
+		return 0, theirs.identity, refuse(c, badSecret, "one of the two nodes has a secret, the other none; all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET")
 	case !theirs.expectedDirectory.IsZero() && theirs.expectedDirectory != ours.identity.Directory:
 		return 0, theirs.identity, refuse(c, notExpected, fmt.Sprintf("directory %s was expected, directory %s is there", theirs.expectedDirectory, ours.identity.Directory))
 	}

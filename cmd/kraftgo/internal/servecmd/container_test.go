@@ -102,6 +102,19 @@ func TestContainerRefusesAClusterThatWasFoundedAnewWithItsID(t *testing.T) {
 	nodeEnds(t, sh, "this node's data directory is of cluster", "container")
 }
 
+// A container has no secret file, so the error names the variable.
+func TestContainerWithAnotherSecretIsToldTheVariable(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	c := newTwoContainers(t, sh)
+	withSecret := sh.Clone()
+	withSecret.Setenv("KRAFTGO_CLUSTER_SECRET", "only the voter has this one")
+	c.startVoter(t, withSecret, t.TempDir())
+	c.describeBroker(t, sh, t.TempDir())
+	sh.Start(t, "container").WaitForStderr(t, "all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET")
+}
+
 // A node on no volume takes the id of a broker that is down only if no record is lost by that.
 func TestContainerWithoutAVolumeGivesNoRecordsUp(t *testing.T) {
 	tier.Second(t)
