@@ -28,7 +28,7 @@ func (r *release) addContainerFiles() error {
 	if err := r.write("directories.tar", folders, 0o644); err != nil {
 		return err
 	}
-	for _, name := range []string{"Containerfile", "compose.yaml", "kubernetes.yaml", "kubernetes-outside.yaml"} {
+	for _, name := range []string{"Containerfile", "compose.yaml", "compose-single.yaml", "kubernetes.yaml", "kubernetes-outside.yaml"} {
 		if err := r.write(name, packagedFile(name), os.FileMode(0o644)); err != nil {
 			return err
 		}

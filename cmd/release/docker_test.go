@@ -290,6 +290,34 @@ func TestDockerRunsTheManual(t *testing.T) {
 	}
 }
 
+// The manual's 'docker run' and compose-single.yaml publish broker, console and registry, on the loopback interface only.
+func TestDockerPublishesConsoleAndRegistry(t *testing.T) {
+	d := startDocker(t)
+	const (
+		compose = "docker compose -f compose-single.yaml "
+		curl    = "curl --silent --show-error --fail --location --cookie '' "
+	)
+	for _, start := range []string{containersBlock(t, "sh"), compose + "up --wait"} {
+		d.must(t, d.release, start)
+		id := d.must(t, d.release, "docker ps --quiet")
+		d.must(t, d.release, "docker exec "+id+" /kraftgo node probe --wait 2m; kraftgo topic create orders; echo first | kraftgo produce orders")
+		for script, want := range map[string]string{
+			curl + "http://127.0.0.1:9644/topics":                                               "orders",
+			curl + `--json '{"schema": "\"int\""}' http://127.0.0.1:9681/subjects/a/versions`:   `"id"`,
+			"docker port " + id + " | sort | cut -d ' ' -f 3 | xargs -I @ printf '<@>'; echo .": "<127.0.0.1:9092><127.0.0.1:9644><127.0.0.1:9681>.",
+		} {
+			if got := d.must(t, d.release, script); !strings.Contains(got, want) {
+				t.Errorf("after %s\n%s printed\n%s\nwant %q", start, script, got, want)
+			}
+		}
+		d.must(t, d.release, "docker stop "+id)
+	}
+	d.must(t, d.release, compose+"down; "+compose+"up --wait")
+	const neighbor = "docker run --rm --network kraftgo-single_default kraftgo "
+	d.must(t, d.release, neighbor+"consume orders --from start --until end -b kraftgo:19092 | grep -x first")
+	d.must(t, d.release, curl+"--header 'Host: kraftgo:9681' http://127.0.0.1:9681/subjects/a/versions/1")
+}
+
 // The recipe for Testcontainers gives a broker to which Java's producer writes.
 func TestDockerRunsTheRecipeForTestcontainers(t *testing.T) {
 	d, dir := startDocker(t), t.TempDir()

@@ -257,8 +257,8 @@ func TestChecksums(t *testing.T) {
 	if err := r.writeChecksums(); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := output(r.dir, "sha256sum", "--check", "--strict", "SHA256SUMS"); err != nil || strings.Count(out, ": OK") != 8 {
-		t.Errorf("sha256sum: %v\n%s\nwant 8 files that are right", err, out)
+	if out, err := output(r.dir, "sha256sum", "--check", "--strict", "SHA256SUMS"); err != nil || strings.Count(out, ": OK") != 9 {
+		t.Errorf("sha256sum: %v\n%s\nwant 9 files that are right", err, out)
 	}
 }
 

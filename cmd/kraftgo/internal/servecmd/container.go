@@ -64,7 +64,7 @@ func runContainer(c *cli.Context) error {
 	case node == nil && c.String("wait-for") != "":
 		return fmt.Errorf("--wait-for: %s gives no listeners; write advertised.listeners=PLAINTEXT://HOST:PORT into it", c.String("wait-for"))
 	case node == nil:
-		return c.App.RunContext(c.Context, []string{c.App.Name, "dev", "--client", ":9092", "--advertise", "127.0.0.1:9092"})
+		return c.App.RunContext(context.WithValue(c.Context, containerKey{}, true), []string{c.App.Name, "dev", "--client", ":9092", "--advertise", "127.0.0.1:9092"})
 	}
 	conf, err := containerConfig(c, node)
 	if err != nil {

@@ -456,6 +456,9 @@ func printReady(c *cli.Context, n *cluster.Node, conf cluster.Config, mode start
 	if c.Bool(scriptFlag) {
 		fmt.Fprintf(c.App.Writer, kafkaReadyLines, a.Broker)
 	}
+	if conf.Settings[config.PodName] == "" { // 'kubectl port-forward' reaches the loopback interface of a pod
+		a = withoutContainerURLs(c, w, a)
+	}
 	if c.Command.Name == "container" || conf.Settings[config.PodName] != "" { // the next steps are for a terminal, and for other commands
 		return
 	}
@@ -488,7 +491,7 @@ func printDevReady(c *cli.Context, nodes []*cluster.Node, dir string, w io.Write
 	a := nodes[0].Address()
 	a.Client = strings.Join(clients, ",")
 	fmt.Fprintf(c.App.Writer, "ready cluster=%s brokers=%d client=%s admin=%s%s\n", a.Cluster, len(nodes), a.Client, a.Admin, readyRegistry(a))
-	printFounded(w, a, dir, false, false)
+	printFounded(w, withoutContainerURLs(c, w, a), dir, false, false)
 }
 
 // settingSources returns the flags and the names of the variables that have given settings to a

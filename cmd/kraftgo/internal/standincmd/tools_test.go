@@ -85,7 +85,7 @@ func TestQuickStartContinues(t *testing.T) {
 
 	// A group that has read nothing continues where it began.
 	idle := sh.Start(t, strings.Fields(standIn+consume+" --group shop"+server)...)
-	sh.WaitForOutput(t, "3               3               0               console-consumer-", strings.Fields(standIn+groups+" --describe"+server)...)
+	sh.WaitForOutput(t, "3 3 0 console-consumer-", strings.Fields(standIn+groups+" --describe"+server)...)
 	sh.Ends(t, 1, "", standIn+groups+" --reset-offsets --all-topics --to-earliest --execute"+server, "has members")
 	idle.Signal(t, os.Interrupt)
 	idle.WaitForExit(t, 0)
