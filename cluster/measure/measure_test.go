@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
 // Disk measures a directory, and leaves no file in it. It also removes the file of an earlier
@@ -47,7 +49,7 @@ func TestRemoveLeftover(t *testing.T) {
 
 func TestReadProcess(t *testing.T) {
 	h := ReadProcess()
-	if h.OpenFiles < 3 || h.MaxOpenFiles < h.OpenFiles || h.MaxMemoryBytes < 1<<20 {
+	if h.OpenFiles < 3 || h.MaxOpenFiles < h.OpenFiles || platform.IsLinux && h.MaxMemoryBytes < 1<<20 {
 		t.Errorf("got %+v, want the limits of this process", h)
 	}
 	if got := readSwap([]byte("VmRSS:\t  100 kB\nVmSwap:\t   12 kB\nThreads:\t3\n")); got != 12<<10 {

@@ -6,12 +6,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 )
 
 // runMaintainerScript runs a script of the Debian package with its paths below root, and with shell
 // scripts in place of some programs.
 func runMaintainerScript(t *testing.T, root, name, argument string, programs map[string]string) {
 	t.Helper()
+	tier.NeedsLinux(t, "the GNU tools of Debian's scripts")
 	bin := t.TempDir()
 	for program, text := range programs {
 		if err := os.WriteFile(filepath.Join(bin, program), []byte("#!/bin/sh\n"+text), 0o755); err != nil {

@@ -118,7 +118,7 @@ func translateContainer(variables environ.Variables, settingsFile string, script
 	container.SettingsFile, container.Script = settingsFile, script
 	node, err := kafkaimage.Translate(container)
 	if node != nil && container.Mounts == nil {
-		return nil, errors.New("find the volume for the data: /proc/self/mounts cannot be read; mount /proc")
+		return nil, errors.New("find the volume for the data: /proc/self/mounts cannot be read; mount /proc. Outside of a Linux container, use 'kraftgo dev' or 'kraftgo init'")
 	}
 	return node, err
 }

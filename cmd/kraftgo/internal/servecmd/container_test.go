@@ -24,6 +24,7 @@ func setVariables(sh *commandtest.Shell, variables ...string) {
 // A node has the ids and the users of its variables, and the address in the file that it waits for.
 // Its directory is for that cluster alone.
 func TestContainerRunsTheNodeOfItsVariables(t *testing.T) {
+	tier.NeedsLinux(t, "the mount table of a container")
 	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
@@ -52,6 +53,7 @@ func TestContainerRunsTheNodeOfItsVariables(t *testing.T) {
 }
 
 func TestContainerStopsIfItCannotUseItsDirectory(t *testing.T) {
+	tier.NeedsLinux(t, "the mount table of a container")
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	dir := t.TempDir()
@@ -85,6 +87,7 @@ func (c twoContainers) describeBroker(t *testing.T, sh *commandtest.Shell, dir s
 // A voter that has lost its directory founds another cluster with the same id. A node of the first
 // one must not take that cluster's metadata for the continuation of its own.
 func TestContainerRefusesAClusterThatWasFoundedAnewWithItsID(t *testing.T) {
+	tier.NeedsLinux(t, "the mount table of a container")
 	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
@@ -117,6 +120,7 @@ func TestContainerWithAnotherSecretIsToldTheVariable(t *testing.T) {
 
 // A node on no volume takes the id of a broker that is down only if no record is lost by that.
 func TestContainerWithoutAVolumeGivesNoRecordsUp(t *testing.T) {
+	tier.NeedsLinux(t, "the mount table of a container")
 	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)

@@ -17,6 +17,7 @@ import (
 
 // A node begins with the id and the user of its first format. A tool waits for it, and logs in from a JAAS file.
 func TestAFormatReachesTheNode(t *testing.T) {
+	tier.NeedsLinux(t, "the mount table of a container")
 	tier.Second(t)
 	t.Parallel()
 	sh, dir, address := commandtest.NewShell(t), t.TempDir(), port.Reserve(t)
