@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/storage/platform"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -18,7 +18,9 @@ import (
 
 // The reader releases its file at once, so only the loaders keep it open.
 func TestReadingAheadLoadsTheRangeAndThenClosesTheFile(t *testing.T) {
-	tier.NeedsLinux(t, "reading ahead")
+	if !platform.IsLinux {
+		t.Skip("needs Linux, for reading ahead")
+	}
 	const size = 1 << 20
 	name := t.TempDir() + "/segment"
 	f, err := vfs.OS.Create(name)

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
+	"github.com/kraftgo/kraftgo/storage/platform"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -188,7 +188,9 @@ func TestAnyBacklogIsFreedInTime(t *testing.T) {
 
 // A response that waits in a socket keeps its bytes while the space of their file is freed.
 func TestFreeingKeepsTheBytesThatWaitInASocket(t *testing.T) {
-	tier.NeedsLinux(t, "sendfile")
+	if !platform.IsLinux {
+		t.Skip("needs Linux, for sendfile")
+	}
 	const portions, sentBytes = 4, 4096
 	name, toClose, watched := createFile(t, 0)
 	if _, err := toClose.WriteAt(bytes.Repeat([]byte{'x'}, portions*freedPortionBytes+1000), 0); err != nil {

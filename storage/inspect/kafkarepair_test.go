@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/platform"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -301,7 +301,9 @@ func TestWhatIsNotRepairedForKafka(t *testing.T) {
 // While a broker of Kafka runs, its files are not repaired. While they are repaired, no broker can
 // start.
 func TestRepairLocksKafkasDirectory(t *testing.T) {
-	tier.NeedsLinux(t, "F_OFD_SETLK")
+	if !platform.IsLinux {
+		t.Skip("needs Linux, for F_OFD_SETLK")
+	}
 	dir := copyTestdata(t, kafkaClean)
 	broker, err := os.Create(dir + "/" + kafkaLock)
 	if err != nil {

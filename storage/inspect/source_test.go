@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/platform"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -26,7 +26,9 @@ func copyTestdata(t *testing.T, from string) string {
 
 // While a node runs, its files are not read. While they are read, no node can start.
 func TestLocksOfNodes(t *testing.T) {
-	tier.NeedsLinux(t, "F_OFD_SETLK")
+	if !platform.IsLinux {
+		t.Skip("needs Linux, for F_OFD_SETLK")
+	}
 	dir := copyTestdata(t, kafkaClean)
 	// Kafka locks its file with F_SETLK, and Open does the same. Two such locks do not conflict if
 	// one process has both, as in this test. So the test takes the lock of the broker with
