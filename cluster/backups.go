@@ -57,6 +57,9 @@ func (b *backups) prepare(n *Node) (err error) {
 		if err := backup.CheckSettings(backupNode(n)); err != nil {
 			return err
 		}
+		if _, err := openReplicationStore(n.config.Settings); err != nil && n.config.Settings[config.ReplicationBucketURL] != "" {
+			return err
+		}
 	}
 	if n.config.Found && n.config.Settings[config.RestoreURL] != "" {
 		if b.firstRecords, err = backup.PlanRestore(n.run.ctx, backupNode(n), backupStart(n)); err != nil {

@@ -67,6 +67,7 @@ func (n *Node) serve() error {
 	n.clients.handlers.Connections = n.clients.connectionStatus
 	n.clients.handlers.LogQueue = n.logQueue
 	n.metrics.AddLogOutputMetrics(n.clients.handlers.LogOutput)
+	n.metrics.AddRackMetrics(n.clients.handlers.RackTraffic.Replication.Load, n.clients.handlers.RackTraffic.Consumers.Load)
 	authorizer, err := api.NewAuthorizer(n.clients.handlers.Settings, n.metadata.Image(), n.log, audit)
 	if err != nil {
 		return n.last.WithLastFlags(err)
@@ -128,6 +129,7 @@ func (n *Node) newHandlers() *api.Broker {
 		Partitions:    n.partitions.manager, Disk: n.partitions.storage.Set, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions,
 		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now, AgreedTime: n.clock.Now, ClockStatus: timekeeper{n}.status, Duties: n.duties,
 		Sessions: n.clients.sessions, GroupMemory: listen.NewBudget(groupMemory(memory.Limit())), MaxFetchPartitions: maxSessionPartitions(memory.Limit()) / 4,
+		Bucket: n.partitions.bucket, Rack: n.dir.Rack,
 		Followers: api.NewFollowers(), LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.security.Certificates, Keys: n.security.Keys,
 	}
 }

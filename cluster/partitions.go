@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/backup"
+	"github.com/kraftgo/kraftgo/cluster/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
@@ -34,6 +35,7 @@ type partitions struct {
 	deletions      *disks.DeletionLog
 	storage        *replica.Storage
 	manager        *replica.Manager
+	bucket         *bucketlink.Transport
 	placement      atomic.Pointer[placement.Placement] // nil: the partitions are not open yet
 	placementBegun atomic.Bool                         // true after [placement.Placement.Begin]: each partition is open, or was reported as missing
 	// lossy is true if records were lost before this start (see [disk.Report]), and the controller
@@ -141,6 +143,7 @@ func (n *Node) openPartitions() error {
 	if err := backup.CheckStart(n.run.ctx, backupNode(n)); err != nil {
 		return err
 	}
+	n.partitions.bucket = startBucketTransport(n)
 	manager := n.partitions.storage.Manage(n.partitionOptions())
 	n.partitions.manager = manager
 	if err := n.openCoordinators(); err != nil {
@@ -180,6 +183,7 @@ func (n *Node) openPartitions() error {
 func (n *Node) partitionOptions() replica.Options {
 	agent, client, fetch := n.agent.Load(), n.connections.client, fetchOptions(&n.settings.atStart.Replication)
 	fetch.BrokerEpoch = agent.Epoch
+	fetch.ViaBucket = n.partitions.bucket.Wrap
 	return replica.Options{
 		Env: n.partitionEnv(), Links: calls.FollowerLinks{Client: client, Broker: n.dir.Broker}, Log: n.log, Observer: leadershipObserver{&n.coordinators},
 		Alter: func(ctx context.Context, list []replica.Alteration) ([]replica.AlterationResult, error) {

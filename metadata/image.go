@@ -53,6 +53,11 @@ type BrokerInfo struct {
 // Live reports whether the broker may become a leader or get a replica.
 func (b *BrokerInfo) Live() bool { return !b.Fenced && !b.ShuttingDown }
 
+// IsOutside reports whether the broker is known to be in another rack. b and rack may be nil.
+func (b *BrokerInfo) IsOutside(rack *string) bool {
+	return b != nil && b.Rack != nil && rack != nil && *b.Rack != *rack
+}
+
 // Topic is a topic with its partitions, which are numbered from 0 without gaps. A Topic never
 // changes: when the topic changes, a new Topic replaces it.
 type Topic struct {

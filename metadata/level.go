@@ -235,6 +235,9 @@ const LevelOfComparedStarts int16 = 6
 // LevelOfOverlappingWrites is the lowest level at which a write-ahead log has several writes in flight.
 const LevelOfOverlappingWrites int16 = 6
 
+// LevelOfBucketReplication is the lowest level at which every broker can replicate through a bucket.
+const LevelOfBucketReplication int16 = 6
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -272,6 +275,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Name == "cluster.slow.aside.enable" {
 		return LevelOfVitals
+	}
+	if c.Name == "replication.bucket.enable" {
+		return LevelOfBucketReplication
 	}
 	if c.Name == "cluster.disk.reserve.bytes" {
 		return LevelOfReserveSetting

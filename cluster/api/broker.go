@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/bounds"
+	"github.com/kraftgo/kraftgo/cluster/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/logqueue"
@@ -55,6 +56,9 @@ type Broker struct {
 	// MaxFetchPartitions is how many partitions a consumer's fetch may name. 0: no limit.
 	MaxFetchPartitions int
 	Followers          *Followers
+	Bucket             *bucketlink.Transport // for responses to followers
+	Rack               *string               // nil: the broker has none
+	RackTraffic        RackTraffic
 	Disk               *logdirs.Set
 	Groups             Groups
 	Transactions       Transactions

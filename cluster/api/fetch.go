@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -70,6 +71,10 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 		return
 	}
 	f.session, f.isFullFetch = session, full
+	f.crossRackBytes = f.rackCounter(m)
+	if m.ViaBucket && f.follower != wire.NoBroker && b.Bucket.MayUpload() {
+		f.bucket = new(bucketRead)
+	}
 	if b.fetchesByRack() && f.follower == wire.NoBroker {
 		f.rack = m.RackID
 	}
@@ -165,6 +170,9 @@ type fetch struct {
 	targets              []*replica.SessionTarget
 	firstTarget          int // index of the target that is read first, modulo the number of targets
 
+	crossRackBytes *atomic.Int64 // counts the records; nil: they stay in the rack
+	bucket         *bucketRead   // nil: the response does not go through the bucket
+
 	// topicCodes has the topics that the present read has checked for the consumer, with ErrNone
 	// for those that the consumer may read; nil: nothing is checked, since there is no authorizer
 	// or a follower fetches.
@@ -233,7 +241,7 @@ type fetched struct {
 	offsetCount      int64         // number of offsets from the requested one to the end of these records
 	available        int           // bytes that count for minBytes, see availableOf
 	isThrottled      bool          // the replication throttle applies
-	isHeldBack       bool          // the throttle allows nothing at the moment
+	isHeldBack       bool          // the throttle allows nothing at the moment, or the records are collected for the bucket
 }
 
 // read reads all targets. After a wait it is called again, and replaces the results.
@@ -247,6 +255,9 @@ func (f *fetch) read() {
 	f.isLeadershipDoubtful = f.follower == wire.NoBroker && !f.broker.MayServeReads()
 	if f.broker.Authorizer != nil && f.follower == wire.NoBroker {
 		f.topicCodes = map[fetchedTopic]wire.ErrorCode{}
+	}
+	if f.bucket != nil {
+		f.beginBucketRead()
 	}
 	refused := 0
 	for k := range f.targets {
@@ -359,7 +370,9 @@ func (f *fetch) readTarget(o *fetched, t *replica.FetchTarget) {
 	if f.version < firstVersionOfFormat2 {
 		maxBytes = min(maxBytes, maxConvertedPerPartition)
 	}
-	if f.follower != wire.NoBroker && p.SendingThrottled(f.follower) {
+	if f.bucket != nil && f.bucket.holdsBack(p) {
+		maxBytes, minOneBatch, o.isHeldBack = 0, false, true
+	} else if f.follower != wire.NoBroker && p.SendingThrottled(f.follower) {
 		maxBytes, minOneBatch = f.limitThrottled(o, maxBytes, minOneBatch)
 	}
 	slice, code, err := f.readRecords(o, t, maxBytes, limit, minOneBatch)
@@ -379,9 +392,15 @@ func (f *fetch) readTarget(o *fetched, t *replica.FetchTarget) {
 		return
 	}
 	o.highWatermark, o.lastStable, o.logStart = high, stable, log.Start()
+	if o.isHeldBack {
+		return
+	}
 	o.slice, o.size, o.available = slice, slice.Len(), f.availableOf(&slice, maxBytes)
 	if o.size > 0 {
 		o.offsetCount = int64(slice.End() - t.Offset)
+	}
+	if f.bucket != nil && t.Offset+wire.Offset(o.offsetCount) < limit {
+		f.bucket.isBehind = true
 	}
 }
 
@@ -494,6 +513,9 @@ func (f *fetch) startWait() (waits, cancelled bool) {
 	timeout := time.Until(f.deadline)
 	if f.isHeldBack {
 		timeout = min(timeout, f.broker.Partitions.SendThrottle().WaitTime())
+	}
+	if f.bucket != nil && f.bucket.isCollecting {
+		timeout = min(timeout, time.Until(f.session.CollectsUntil))
 	}
 	var w *replica.FetchWait
 	var stop func() bool

@@ -38,6 +38,7 @@ func (f *fetch) reply() {
 	w.buffer = listen.GetBuffer(f.maxEncodedBytes(reported))
 	w.b = append(w.buffer.B, 0, 0, 0, 0)
 	w.b = message.AppendResponseHeader(w.b, message.KeyFetch, f.version, f.request.Header.CorrelationID)
+	headerBytes := len(w.b)
 	if w.version >= 1 {
 		w.b = wire.AppendInt32(w.b, throttleMs)
 	}
@@ -50,8 +51,20 @@ func (f *fetch) reply() {
 	w.endPiece()
 	total := len(w.b) - 4 + w.bytesOutsideBuffer
 	binary.BigEndian.PutUint32(w.b, uint32(total))
+	viaBucket := f.endRound()
 	f.session.Release()
-	f.request.ReplyPieces(w.pieces, w.buffer)
+	if viaBucket {
+		go f.replyThroughBucket(w.pieces, w.buffer, headerBytes) // this goroutine may be one that syncs logs
+		return
+	}
+	f.replyDirectly(w.pieces, w.buffer)
+}
+
+func (f *fetch) replyDirectly(pieces []listen.Piece, buffer *listen.Buffer) {
+	if f.crossRackBytes != nil {
+		f.crossRackBytes.Add(int64(f.bytes))
+	}
+	f.request.ReplyPieces(pieces, buffer)
 }
 
 // countResults adds the results with the given indexes to the metrics.

@@ -32,7 +32,7 @@ var (
 		"compression.type", "message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
 	}
 	// ownSettings stay if they are set only here.
-	ownSettings = []string{"durability", control.BalanceSetting}
+	ownSettings = []string{"durability", control.BalanceSetting, config.ReplicationBucketEnable}
 )
 
 // isThrottle reports whether a setting names brokers, which are others here.
@@ -121,6 +121,8 @@ func (s *Service) settingsFor(m *metadata.Image, d *definition, topic string, th
 	for _, name := range slices.Sorted(maps.Keys(theirs)) {
 		switch k, v := config.Lookup(config.Topic, name), theirs[name]; {
 		case isThrottle(name):
+		case name == config.ReplicationBucketEnable:
+			omit("%s=%s: replication through a bucket is this cluster's own choice", name, v.value)
 		case slices.Contains(config.TieringSettings, name):
 			omit("%s=%s: the settings for tiered storage are this cluster's own", name, v.value)
 		case slices.Contains(config.ValidationSettings, name) && d.Registry == "":

@@ -182,6 +182,7 @@ var beginsAtLevel = map[int16][]string{
 		"changes of cluster.disk.reserve.bytes while the brokers run",
 		"a stored proof by which a node that was away for long frees the space of deleted topics, instead of setting their files aside",
 		"full disks that do not affect the replicas on the other disks of their node",
+		"replication through a bucket, for topics that opt in",
 		"rolling restarts that go on beside a slow broker",
 		"the fencing of transactional producers whose partition has taken its records from the bucket",
 		"a notice in the health, also after a mirror is deleted, while only an override protects a migrated topic",

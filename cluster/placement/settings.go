@@ -71,6 +71,7 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 			LogAppendTime:     s.TopicText(m, topic, "message.timestamp.type") == "LogAppendTime",
 			TimestampBeforeMs: number("message.timestamp.before.max.ms"), TimestampAfterMs: number("message.timestamp.after.max.ms"),
 			Codec: codec, Level: level, Compact: slices.Contains(policies, "compact"), Delete: deletes, IsInternal: control.InternalTopic(topic), IsTiered: isTiered, Mirror: control.MirrorOf(m, topic),
+			ViaBucket:         !control.InternalTopic(topic) && strings.EqualFold(strings.TrimSpace(s.TopicText(m, topic, config.ReplicationBucketEnable)), "true"),
 			Validation:        replica.Validation{schemaRule(m, topic, "key"), schemaRule(m, topic, "value")},
 			ThrottledLeader:   replication.ParseThrottled(s.TopicText(m, topic, "leader.replication.throttled.replicas"), s.Broker),
 			ThrottledFollower: replication.ParseThrottled(s.TopicText(m, topic, "follower.replication.throttled.replicas"), s.Broker),

@@ -64,6 +64,8 @@ import (
 //
 // Half of the runs have a backup to a bucket that fails, and restore it (backup_test.go).
 //
+// A quarter of the runs replicate through another bucket that fails (replicationbucket_test.go).
+//
 // Schemas are registered and deleted, and a topic validates its records (schemas_test.go).
 //
 // Topics with one replica and with acks=1 are in solo_test.go.
@@ -88,6 +90,8 @@ type dataSimulation struct {
 	schemas  *simSchemas // nil: the run has none
 	operator operator
 	workload atomic.Pointer[workload.Workload] // nil: it has not started yet
+
+	replicationBucket *replicationBucket // nil: the run has none
 
 	lostBrokers sync.Map // its keys are the ids (int32) of the brokers that have a successor
 
@@ -626,6 +630,7 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	d.note("the surroundings are %+v", d.surroundings)
 	d.net.SetDistances(d.nodeRoundTrip, d.clientRoundTrip)
 	endBackupFaults := d.backup.start()
+	endBucketFaults := d.replicationBucket.start()
 	endWrongClocks := d.startWrongClocks()
 	endFullDisks := d.startFullDisks()
 	d.causeDataFaults()
@@ -633,6 +638,7 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	d.restartDamaged() // a node may wait for room, and the operators need all brokers to undo their settings
 	endWrongClocks()
 	endBackupFaults()
+	endBucketFaults()
 	d.net.SetDistances(0, 0)
 	cancel()
 	beside.Wait()
@@ -654,6 +660,7 @@ func (d *dataSimulation) runFaults(stopReading func()) {
 	if d.schemas.check(d, time.Now(), false); !d.hasFailed() {
 		d.backup.checkEnd()
 	}
+	d.replicationBucket.checkEnd()
 	if mirror != nil && !d.hasFailed() {
 		d.workload.Load().Close()
 		mirror.checkEnd()
@@ -676,6 +683,7 @@ func simulateData(t *testing.T, root string, seed uint64) {
 	maxSyncDelay := d.between(time.Millisecond, 50*time.Millisecond)
 	settings := d.drawSettings()
 	d.backup = d.drawBackup()
+	d.replicationBucket = d.drawReplicationBucket()
 	for i := range []int{3, 3, 3, 4, 5}[random.IntN(5)] { // mostly three nodes
 		x := d.newNode(i + 1)
 		x.disk = d.newDisk(maxSyncDelay, settings())

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -48,15 +49,16 @@ import (
 type simulation struct {
 	lastOfTerms sync.Map // by wire.Term: its newest *metadata.Image
 
-	openBucket  func(*simNode) *bucket.Bucket // nil: the nodes have no bucket
-	t           *testing.T
-	seed        uint64
-	random      *rand.Rand // used by the goroutine that causes faults
-	net         *simulated.Net
-	root        string // the directory with the data directories of the nodes
-	nodes       []*simNode
-	faultCounts map[string]int    // by name: how many faults were caused
-	settings    map[string]string // of all nodes
+	openBucket          func(*simNode) *bucket.Bucket // nil: the nodes have no bucket
+	tuneBucketTransport func(*bucketlink.Options)     // nil: the nodes have no replication bucket
+	t                   *testing.T
+	seed                uint64
+	random              *rand.Rand // used by the goroutine that causes faults
+	net                 *simulated.Net
+	root                string // the directory with the data directories of the nodes
+	nodes               []*simNode
+	faultCounts         map[string]int    // by name: how many faults were caused
+	settings            map[string]string // of all nodes
 	// isLarge is set for the runs that measure costs. Their nodes have racks and raft's own settings, and
 	// do nothing only for the sake of checks.
 	isLarge bool

@@ -19,6 +19,12 @@ const (
 	RestoreSkipDamage    = "cluster.restore.skip.damage"
 )
 
+// The settings of the replication through a bucket.
+const (
+	ReplicationBucketURL    = "cluster.replication.bucket.url"
+	ReplicationBucketEnable = "replication.bucket.enable" // of a topic
+)
+
 // NoBucket as the value of [BucketURL] ends the backup on purpose.
 const NoBucket = "none"
 
@@ -39,5 +45,7 @@ var bucketKeys = []Key{
 	{Name: RestoreExcludeTopics, Scope: Broker, Type: String, NullDefault: true, Doc: "Restore these topics without their records, with commas between them; * stands for any text. (kraftgo's own)"},
 	{Name: RestoreSkipDamage, Scope: Broker, Type: Boolean, Default: "false", Doc: "The restore goes on past records that the backup has lost, and lists them. (kraftgo's own)"},
 	{Name: RestorePaused, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Doc: "Retention deletes no records, and offsets do not expire. A restore sets it for all brokers. (kraftgo's own)"},
+	{Name: ReplicationBucketURL, Scope: Broker, Type: String, NullDefault: true, Doc: "The bucket through which topics with replication.bucket.enable replicate between racks. It must be outside cluster.bucket.url. (kraftgo's own)"},
+	{Name: ReplicationBucketEnable, Scope: Topic, Type: Boolean, Default: "false", Internal: true, Doc: "Whether the topic replicates between racks through cluster.replication.bucket.url while that is cheaper. Acknowledgements then take longer. Internal topics ignore it. (kraftgo's own)"},
 	{Name: BackupEnable, Scope: Topic, Type: Boolean, Default: "true", Internal: true, Doc: "Whether the topic's records go into the cluster's backup. Without that, a restore makes the topic empty. Internal topics ignore it. (kraftgo's own)"},
 }

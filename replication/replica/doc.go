@@ -21,7 +21,8 @@
 //
 // For each broker whose partitions this broker follows, there is one reporter, and one fetcher or
 // more (num.replica.fetchers). Replicas that have to catch up have a separate fetcher, and so do
-// replicas that a reassignment adds. A fetcher sends its next fetch before the records of the last
+// replicas that a reassignment adds, and those of topics that replicate through a bucket.
+// A fetcher sends its next fetch before the records of the last
 // response are synced. The reporter sends the synced offsets on another connection, since a fetch
 // may be waiting at the leader.
 //

@@ -23,6 +23,7 @@ type fetcher struct {
 	// copiesAddedReplicas says that this fetcher copies the replicas that a reassignment adds.
 	// Copying them must not delay producers.
 	copiesAddedReplicas bool
+	viaBucket           bool          // see [FetchOptions.ViaBucket]
 	wake                chan struct{} // has a token if the fetcher must check again which partitions are due
 
 	mu struct { // a leaf lock
@@ -51,6 +52,10 @@ type fetcher struct {
 // maxPieceBytes is the maximum size of a piece of added replicas that is copied at once. Producers
 // may have to wait while a piece is copied.
 const maxPieceBytes = 1 << 20
+
+// BucketFetchBytes is the size of a fetch through the bucket, also for one partition. It is large, since
+// a link has only a few such fetches in a second.
+const BucketFetchBytes = 16 << 20
 
 // maxSyncPoll is the longest time until a fetcher notices the end of a sync that a partition awaits.
 const maxSyncPoll = 50 * time.Millisecond
@@ -187,6 +192,9 @@ func (f *fetcher) fetchUntilError() error {
 	if err != nil {
 		return err
 	}
+	if f.viaBucket {
+		link = f.owner.opts.ViaBucket(f.leader, link)
+	}
 	defer func() { _ = link.Close() }() // the connection is not used any more
 	defer context.AfterFunc(f.owner.ctx, link.Interrupt)()
 	watch := &watchdog{onLate: link.Interrupt}
@@ -242,6 +250,10 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 	if f.timeSharePercent() < 100 {
 		m.MaxBytes = min(m.MaxBytes, maxPieceBytes)
 	}
+	partitionMaxBytes := o.PartitionMaxBytes
+	if f.viaBucket {
+		m.MaxBytes, partitionMaxBytes = BucketFetchBytes, BucketFetchBytes
+	}
 	untilDue = time.Hour
 	due := 0
 	topics := map[wire.TopicID]int{}
@@ -270,7 +282,7 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 			s.retryAt = now.Add(o.Backoff)
 			continue
 		}
-		maxBytes, throttledFor := budget.reserve(s, s.partition.bytesWorthFetching(o.PartitionMaxBytes))
+		maxBytes, throttledFor := budget.reserve(s, s.partition.bytesWorthFetching(partitionMaxBytes))
 		if maxBytes == 0 {
 			f.removeFromSession(key, s)
 			untilDue = min(untilDue, throttledFor)

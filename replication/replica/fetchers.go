@@ -31,6 +31,9 @@ type Links interface {
 	Nudge(ctx context.Context, leader wire.BrokerID, session, epoch int32) error
 }
 
+// FetchVersion is the version of the fetch requests between brokers.
+const FetchVersion = 18
+
 // Link is a connection to a leader. One goroutine at a time uses it.
 type Link interface {
 	// Fetch sends a request and returns the response, whose records are valid until Release.
@@ -55,6 +58,8 @@ type FetchOptions struct {
 	// Timeout is how long a response may take in addition to MaxWait (replica.socket.timeout.ms)
 	// [10 s].
 	Timeout time.Duration
+	// ViaBucket wraps the links for in-sync replicas with [Settings.ViaBucket] [they are like all others].
+	ViaBucket func(leader wire.BrokerID, direct Link) Link
 }
 
 func (o FetchOptions) withDefaults() FetchOptions {
@@ -103,6 +108,8 @@ type fetcherSet struct {
 type fetcherKey struct {
 	leader wire.BrokerID
 	shard  int
+	// viaBucket keeps the topics that wait for a bucket apart, so that all others keep their latency.
+	viaBucket bool
 }
 
 // Partitions that have much to copy have separate fetchers. Otherwise they would delay the
@@ -147,9 +154,10 @@ func (s *fetcherSet) assign(p *Partition) {
 
 // assignLocked gives a partition to the fetcher for its leader and its state.
 func (s *fetcherSet) assignLocked(p *Partition, leader wire.BrokerID) {
-	key := fetcherKey{leader, int(p.ID.Topic[0]^byte(p.ID.Partition)) % s.opts.Fetchers}
+	key := fetcherKey{leader: leader, shard: int(p.ID.Topic[0]^byte(p.ID.Partition)) % s.opts.Fetchers}
 	switch {
 	case p.InSync():
+		key.viaBucket = s.opts.ViaBucket != nil && p.Settings().ViaBucket
 	case p.added.Load():
 		key.shard = addedShard
 	default:
@@ -157,7 +165,7 @@ func (s *fetcherSet) assignLocked(p *Partition, leader wire.BrokerID) {
 	}
 	f := s.fetchers[key]
 	if f == nil {
-		f = &fetcher{owner: s, leader: leader, copiesAddedReplicas: key.shard == addedShard, wake: make(chan struct{}, 1)}
+		f = &fetcher{owner: s, leader: leader, copiesAddedReplicas: key.shard == addedShard, viaBucket: key.viaBucket, wake: make(chan struct{}, 1)}
 		f.mu.partitions = map[wire.TopicIDPartition]*Partition{}
 		s.fetchers[key] = f
 		s.running.Go(f.run)
@@ -186,6 +194,15 @@ func (s *fetcherSet) setCount(n int) {
 	}
 	s.opts.Fetchers = n
 	for p, f := range s.fetcherOf {
+		s.assignLocked(p, f.leader)
+	}
+}
+
+// reassign chooses the fetcher of a partition anew, if it has one.
+func (s *fetcherSet) reassign(p *Partition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if f := s.fetcherOf[p]; f != nil && !s.closed {
 		s.assignLocked(p, f.leader)
 	}
 }

@@ -189,3 +189,10 @@ func (p *Partition) GainsByTransfer() bool {
 	defer p.mu.Unlock()
 	return p.mu.leader != nil && p.mu.leader.GainsByTransfer()
 }
+
+// IsTransferPending reports whether this broker leads, and a planned leader change waits for a follower.
+func (p *Partition) IsTransferPending() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.leader != nil && p.mu.leader.Assigned().Transfer.IsPending
+}

@@ -428,7 +428,11 @@ func (m *Manager) Configure(topic string, s TopicSettings) error {
 	var faults []error
 	for _, p := range list {
 		faults = append(faults, p.log.SetOptions(s.Log))
+		changesFetcher := p.Settings().ViaBucket != s.Request.ViaBucket
 		p.Configure(s.Request)
+		if changesFetcher {
+			m.fetchers.reassign(p)
+		}
 	}
 	m.fetchers.signal() // some partitions may not be throttled any more
 	return errors.Join(faults...)

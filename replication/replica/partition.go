@@ -26,6 +26,7 @@ type Settings struct {
 	Delete            bool  // cleanup.policy has delete
 	IsTiered          bool  // remote.storage.enable
 	IsInternal        bool  // only coordinators write to the topic
+	ViaBucket         bool  // replication.bucket.enable
 	// Mirror is the name of the mirror that alone may write to the partition, or "".
 	Mirror     string
 	Validation Validation

@@ -55,6 +55,11 @@ type Session struct {
 	owner   SessionOwner
 	busy    atomic.Bool // a fetch is using the session
 
+	// CrossesRacks and CollectsUntil are for a follower's session. Until that time, the leader collects
+	// records for a response through the bucket.
+	CrossesRacks  bool
+	CollectsUntil time.Time
+
 	countedTargets int   // how many targets of this session are in the total that Sessions keeps; guarded by Sessions.mu
 	epoch          int32 // the session epoch that the next request must have
 	targets        map[targetKey]*SessionTarget

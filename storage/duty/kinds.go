@@ -37,6 +37,8 @@ var (
 	Sweeps  = Kind{"sweeps", "the deletion of old backup objects", checkBucket}
 	Tiering = Kind{"tiering", "tiering", checkBucket}
 
+	BucketReplication = Kind{"bucket-replication", "replication through the bucket", "records cross racks directly meanwhile; check cluster.replication.bucket.url, and that the broker may read, write, list and delete there"}
+
 	Mirrors     = Kind{"mirrors", "mirroring", "'kraftgo mirror status' shows the mirrors"}
 	DeadLetters = Kind{"dead-letters", "the writing of dead letters", "the broker's log names the group and the cause"}
 

@@ -25,6 +25,8 @@ import "github.com/kraftgo/kraftgo/wire"
 // of kraftgo.version on. With DescribeLogs, a follower says how far its logs are compacted, and gets
 // a description of the leader's log with the records (package storage/logcopy). With
 // OFFSET_OUT_OF_RANGE, that field has the seed of a log with a tier, which needs level 4.
+// From level 6 on, a follower that sets ViaBucket may get a response that has only BucketObject,
+// which refers to the real one (package cluster/bucketlink).
 type FetchRequest struct {
 	ClusterID       *string                  // v12+, tag 0
 	ReplicaID       wire.BrokerID            // v0-14, default -1
@@ -39,6 +41,7 @@ type FetchRequest struct {
 	ForgottenTopics []FetchRequestForgottenTopic // v7+
 	RackID          string                       // v11+
 	DescribeLogs    bool                         // v18, tag 10000
+	ViaBucket       bool                         // v18, tag 10001
 }
 
 // FetchRequestReplicaState is a part of [FetchRequest] in versions 15+.
@@ -174,6 +177,8 @@ func (m *FetchRequest) decodeTags(r *wire.Reader, version int16) {
 			m.ReplicaState.decode(r, version)
 		case t.Tag == 10000 && version == 18:
 			m.DescribeLogs = r.Bool()
+		case t.Tag == 10001 && version == 18:
+			m.ViaBucket = r.Bool()
 		default:
 			r.SkipTag()
 		}
@@ -227,6 +232,11 @@ func (m *FetchRequest) Size(version int16) int {
 			size += 1
 			n += wire.SizeTag(10000, size)
 		}
+		if version == 18 && (m.ViaBucket) {
+			size := 0
+			size += 1
+			n += wire.SizeTag(10001, size)
+		}
 	}
 	return n
 }
@@ -279,6 +289,9 @@ func (m *FetchRequest) appendTags(b []byte, version int16) []byte {
 	if version == 18 && (m.DescribeLogs) {
 		tags++
 	}
+	if version == 18 && (m.ViaBucket) {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.ClusterID != nil {
 		size := 0
@@ -297,6 +310,12 @@ func (m *FetchRequest) appendTags(b []byte, version int16) []byte {
 		size += 1
 		b = wire.AppendTag(b, 10000, size)
 		b = wire.AppendBool(b, m.DescribeLogs)
+	}
+	if version == 18 && (m.ViaBucket) {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendBool(b, m.ViaBucket)
 	}
 	return b
 }
@@ -612,6 +631,7 @@ type FetchResponse struct {
 	SessionID      int32          // v7+
 	Topics         []FetchResponseTopic
 	NodeEndpoints  []FetchResponseNodeEndpoint // v16+, tag 0
+	BucketObject   []byte                      // v18, tag 10000, aliases the decoded buffer
 }
 
 // FetchResponseTopic is a part of [FetchResponse].
@@ -731,6 +751,8 @@ func (m *FetchResponse) decodeTags(r *wire.Reader, version int16) {
 				}
 				m.NodeEndpoints = s
 			}
+		case t.Tag == 10000 && version == 18:
+			m.BucketObject = r.Bytes(true)
 		default:
 			r.SkipTag()
 		}
@@ -762,6 +784,11 @@ func (m *FetchResponse) Size(version int16) int {
 			}
 			n += wire.SizeTag(0, size)
 		}
+		if version == 18 && (len(m.BucketObject) > 0) {
+			size := 0
+			size += wire.SizeBytes(m.BucketObject, true)
+			n += wire.SizeTag(10000, size)
+		}
 	}
 	return n
 }
@@ -791,6 +818,9 @@ func (m *FetchResponse) appendTags(b []byte, version int16) []byte {
 	if version >= 16 && (len(m.NodeEndpoints) > 0) {
 		tags++
 	}
+	if version == 18 && (len(m.BucketObject) > 0) {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if version >= 16 && (len(m.NodeEndpoints) > 0) {
 		size := 0
@@ -803,6 +833,12 @@ func (m *FetchResponse) appendTags(b []byte, version int16) []byte {
 		for i := range m.NodeEndpoints {
 			b = m.NodeEndpoints[i].appendTo(b, version)
 		}
+	}
+	if version == 18 && (len(m.BucketObject) > 0) {
+		size := 0
+		size += wire.SizeBytes(m.BucketObject, true)
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendBytes(b, m.BucketObject, true)
 	}
 	return b
 }

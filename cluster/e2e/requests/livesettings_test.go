@@ -31,7 +31,7 @@ func TestOnlySettingsOfOneNodeAndOfSecurityNeedARestart(t *testing.T) {
 		listener.security.protocol.map admin.security.protocol cluster.acls authorizer.class.name super.users allow.everyone.if.no.acl.found
 		connections.max.reauth.ms connection.failed.authentication.delay.ms advertised.domain proxy.protocol.addresses cluster.secret
 		cluster.admin.password cluster.admin.password.file cluster.authority.certificate.file cluster.authority.key.file cluster.certificate.hosts
-		cluster.pod.name cluster.pod.uid cluster.pod.listener cluster.bucket.url cluster.bucket.key.file cluster.bucket.window.ms
+		cluster.pod.name cluster.pod.uid cluster.pod.listener cluster.replication.bucket.url cluster.bucket.url cluster.bucket.key.file cluster.bucket.window.ms
 		cluster.bucket.interval.ms cluster.restore.url cluster.restore.time cluster.restore.point cluster.restore.nodes
 		cluster.restore.topics cluster.restore.exclude.topics cluster.restore.skip.damage
 		cluster.restore.take.over registry.listener registry.password.login.enable registry.security.protocol telemetry.max.bytes`)

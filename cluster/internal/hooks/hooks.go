@@ -10,6 +10,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
@@ -31,6 +32,8 @@ type Hooks struct {
 	OnLeadership func(wire.Term)           // called when this node becomes the controller
 	// OpenBucket takes the place of [bucket.Open].
 	OpenBucket func(address, keyFile string) (*bucket.Bucket, error)
+	// TuneBucketTransport changes how the node replicates through a bucket.
+	TuneBucketTransport func(*bucketlink.Options)
 	// ClockError returns what is added to the clock that the node compares with those of others.
 	ClockError func() time.Duration
 	// BackupClock takes the place of [time.Now] for the times of points.

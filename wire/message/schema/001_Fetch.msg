@@ -17,6 +17,8 @@
 # of kraftgo.version on. With DescribeLogs, a follower says how far its logs are compacted, and gets
 # a description of the leader's log with the records (package storage/logcopy). With
 # OFFSET_OUT_OF_RANGE, that field has the seed of a log with a tier, which needs level 4.
+# From level 6 on, a follower that sets ViaBucket may get a response that has only BucketObject,
+# which refers to the real one (package cluster/bucketlink).
 api 1 Fetch 0-18 flexible 12+
 
 request
@@ -51,6 +53,7 @@ request
     Partitions  []partition  7+
   RackId           string            11+
   DescribeLogs     bool              18+ tag 10000
+  ViaBucket        bool              18+ tag 10001
 
 response
   ThrottleTimeMs  int32           1+
@@ -85,3 +88,4 @@ response
     Host    string   16+
     Port    int32    16+
     Rack    string?  16+
+  BucketObject    bytes           18+ tag 10000

@@ -10,11 +10,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
-
-// fetchVersion is the version of the fetch requests between brokers.
-const fetchVersion = 18
 
 // maxResponseBytes bounds the response to a fetch: the requested bytes of records, one batch beyond
 // that, and the other fields.
@@ -41,10 +39,10 @@ func newLink(c *rpc.Conn) *link {
 // Fetch implements [replica.Link].
 func (l *link) Fetch(m *message.FetchRequest) (*message.FetchResponse, error) {
 	l.lastCorrelationID++
-	header := &message.RequestHeader{Key: message.KeyFetch, Version: fetchVersion, CorrelationID: l.lastCorrelationID}
+	header := &message.RequestHeader{Key: message.KeyFetch, Version: replica.FetchVersion, CorrelationID: l.lastCorrelationID}
 	b := append(l.request[:0], 0, 0, 0, 0)
 	b = header.AppendTo(b)
-	b = m.AppendTo(b, fetchVersion)
+	b = m.AppendTo(b, replica.FetchVersion)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
 	l.request = b
 	if err := l.write(b); err != nil {
@@ -56,7 +54,7 @@ func (l *link) Fetch(m *message.FetchRequest) (*message.FetchResponse, error) {
 		return nil, err
 	}
 	response := m.NewResponse().(*message.FetchResponse)
-	if err := response.Decode(body, fetchVersion); err != nil {
+	if err := response.Decode(body, replica.FetchVersion); err != nil {
 		l.Release()
 		return nil, fmt.Errorf("a leader's response: %w", err)
 	}

@@ -30,7 +30,7 @@ func restoreFlags() []cli.Flag {
 
 // addRestoreSettings checks the addresses of buckets, and completes the settings of a restore.
 func addRestoreSettings(c *cli.Context, settings map[string]string) error {
-	for _, name := range []string{config.BucketURL, config.RestoreURL} {
+	for _, name := range []string{config.BucketURL, config.RestoreURL, config.ReplicationBucketURL} {
 		if strings.Contains(settings[name], "://") && strings.Contains(settings[name], "@") {
 			return fmt.Errorf("%s has a login, which clients could read: give it in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", name)
 		}
