@@ -119,7 +119,7 @@ chaos-metadata SECONDS="600":
 chaos-shares SECONDS="600":
     SHARE_CHAOS_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run TestShareChaos -v -timeout 180m
 
-# Kafka Streams counts while nodes and the S3 server of the backup (seaweedfs or garage) fail for SECONDS; then the cluster is deleted and restored (needs Java, Maven and micromamba)
+# Kafka Streams counts while nodes and the server of the backup (seaweedfs, garage or azurite) fail for SECONDS; then the cluster is deleted and restored (needs Java, Maven and micromamba)
 [group('faults on real nodes')]
 chaos-backup SECONDS="600" SERVER="seaweedfs":
     cluster/e2e/clients/install connect {{SERVER}}

@@ -80,6 +80,7 @@ func TestBackupChaos(t *testing.T) {
 			b.disturb(duration)
 			endReader()
 			middle := begin.Add(time.Since(begin) / 2)
+			b.checkUndelete()
 			b.loseCluster()
 
 			points, err := b.listPoints()
@@ -118,7 +119,7 @@ func startBackupChaos(t *testing.T, serverName string, duration time.Duration) *
 	b.proxy = tcpproxy.Start(t, b.server.endpoint, tcpproxy.Options{})
 	// In a long run, the oldest points leave the window and are deleted. The middle stays.
 	window := duration/2 + 2*time.Minute
-	args := append(slices.Concat(backupNodeSettings, tieringArgs), "--bucket", s3Address(b.proxy.Address, "cluster"), "--bucket-key-file", b.keyFile,
+	args := append(slices.Concat(backupNodeSettings, tieringArgs), "--bucket", b.server.address(b.proxy.Address, "cluster"), "--bucket-key-file", b.keyFile,
 		"--set", "cluster.bucket.interval.ms=500", "--set", fmt.Sprint("cluster.bucket.window.ms=", window.Milliseconds()))
 	b.nodes, b.cluster = startNodesTogether(t, 3, s3Writer, args)
 	if r, err := newAdminClient(t, b.nodes).CreateTopics(t.Context(), 4, 3, nil, "lines", "counts"); err != nil || r.Error() != nil {
@@ -202,10 +203,35 @@ func (b *backupChaos) faults() (ofNodes, others chaos.Faults) {
 		},
 	}
 	return ofNodes, chaos.Faults{
-		"kill -9 of the S3 server": func(int) func() { b.server.kill(); return b.server.start },
-		"link to S3 drops":         func(int) func() { return b.proxy.Drop() },
-		"link to S3 hangs":         func(int) func() { return b.proxy.Hang() },
-		"kill -9 of Streams":       func(int) func() { b.streams.signal(syscall.SIGKILL); return func() {} },
+		"outage of the server": b.stopServer,
+		"link to S3 drops":     func(int) func() { return b.proxy.Drop() },
+		"link to S3 hangs":     func(int) func() { return b.proxy.Hang() },
+		"kill -9 of Streams":   func(int) func() { b.streams.signal(syscall.SIGKILL); return func() {} },
+	}
+}
+
+// stopServer kills the server. Azurite is only suspended, since it saves its list of objects late.
+func (b *backupChaos) stopServer(int) (undo func()) {
+	if !b.server.isAzurite {
+		b.server.kill()
+		return b.server.start
+	}
+	_ = b.server.cmd.Process.Signal(syscall.SIGSTOP) // the process exists
+	return func() { _ = b.server.cmd.Process.Signal(syscall.SIGCONT) }
+}
+
+// checkUndelete deletes a topic, and brings it back from the bucket.
+func (b *backupChaos) checkUndelete() {
+	const records = "a\nb\nc\n"
+	c := b.cluster
+	c.mustCommand("cluster", "health", "--wait", "2m")
+	c.mustCommand("topic", "create", "mistake")
+	c.mustCommand("produce", "mistake", "--file", writeFile(b.t, filepath.Join(b.t.TempDir(), "records"), records))
+	b.waitForPoint(true)
+	c.mustCommand("topic", "delete", "mistake", "--yes")
+	c.mustCommand("topic", "undelete", "mistake")
+	if got := c.mustCommand("consume", "mistake", "--from", "start", "--until", "end"); !strings.Contains(got, records) {
+		b.t.Errorf("the undeleted topic has %q, want %q", got, records)
 	}
 }
 
@@ -282,7 +308,7 @@ func (b *backupChaos) readBackup(args ...string) (stdout []byte, err error) {
 }
 
 // address returns the address of the backup, without the proxy.
-func (b *backupChaos) address() string { return s3Address(b.server.endpoint, "cluster") }
+func (b *backupChaos) address() string { return b.server.address(b.server.endpoint, "cluster") }
 
 // listPoints returns the points that can be restored, in order, and adds them to b.points.
 func (b *backupChaos) listPoints() (points []backupstatus.Point, err error) {
@@ -329,6 +355,10 @@ func (b *backupChaos) loseCluster() {
 	b.streams.stop()
 	b.input.abandon()
 	b.output.stop()
+	if b.server.isAzurite { // see stopServer
+		b.proxy.Drop()
+		return
+	}
 	// After this, no upload is under way, and the server has only what it has written to its files.
 	b.server.kill()
 	b.proxy.Drop()

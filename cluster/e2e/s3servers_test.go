@@ -40,11 +40,11 @@ func (l s3Login) commandPrefix() []string {
 	words := []string{"env"}
 	for _, variable := range os.Environ() {
 		// A node would take the test's variables for settings.
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "KRAFTGO_") {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "AZURE_") || strings.HasPrefix(name, "KRAFTGO_") {
 			words = append(words, "-u", name)
 		}
 	}
-	return append(words, "AWS_ACCESS_KEY_ID="+l.key, "AWS_SECRET_ACCESS_KEY="+l.secret)
+	return append(words, "AWS_ACCESS_KEY_ID="+l.key, "AWS_SECRET_ACCESS_KEY="+l.secret, "GS_ACCESS_KEY_ID="+l.key, "GS_SECRET_ACCESS_KEY="+l.secret, l.azureVariable())
 }
 
 // s3Address returns the address of a prefix in the bucket, for a server at HOST:PORT.
@@ -52,8 +52,18 @@ func s3Address(endpoint, prefix string) string {
 	return fmt.Sprintf("s3://%s?endpoint=http://%s&region=%s", filepath.Join(s3Bucket, prefix), endpoint, s3Region)
 }
 
-// s3Server is the process of an S3 server on loopback, with one bucket.
+// address is s3Address for any kind of server.
+func (s *s3Server) address(endpoint, prefix string) string {
+	if s.isAzurite {
+		return fmt.Sprintf("azure://%s?endpoint=http://%s/%s", filepath.Join(azuriteAccount, s3Bucket, prefix), endpoint, azuriteAccount)
+	}
+	return s3Address(endpoint, prefix)
+}
+
+// s3Server is the process of an S3 server or of Azurite on loopback, with one bucket.
 type s3Server struct {
+	isAzurite bool
+
 	t        *testing.T
 	dir      string
 	endpoint string   // HOST:PORT
@@ -63,7 +73,7 @@ type s3Server struct {
 }
 
 // s3ServerNames has the names of the servers in clients/install.
-var s3ServerNames = []string{"seaweedfs", "garage"}
+var s3ServerNames = []string{"seaweedfs", "garage", "azurite"}
 
 // startS3Server starts a server, and kills it when the test ends. It skips the test if the server
 // is not installed.
@@ -73,7 +83,11 @@ func startS3Server(t *testing.T, name string) *s3Server {
 		t.Skipf("%s is not installed; 'cluster/e2e/clients/install %[1]s' installs it", name)
 	}
 	programs := filepath.Join(requireClient(t, name), "conda", "bin")
-	s := &s3Server{t: t, dir: t.TempDir(), endpoint: port.Reserve(t)}
+	s := &s3Server{t: t, dir: t.TempDir(), endpoint: port.Reserve(t), isAzurite: name == "azurite"}
+	if s.isAzurite {
+		s.setUpAzurite(must(t, func() (string, error) { return exec.LookPath("node") }), requireClient(t, name))
+		return s
+	}
 	if name == "garage" {
 		s.setUpGarage(filepath.Join(programs, "garage"))
 	} else {
@@ -244,11 +258,17 @@ func TestBackupStoreOnS3Servers(t *testing.T) {
 	for _, name := range s3ServerNames {
 		t.Run(name, func(t *testing.T) {
 			s := startS3Server(t, name)
-			words := append(s3Writer.commandPrefix(), "KRAFTGO_TEST_S3="+s3Address(s.endpoint, ""),
-				"go", "test", "github.com/kraftgo/kraftgo/storage/bucket/store", "-count", "1", "-v", "-run", "TestStores$/s3")
-			stdout, stderr, err := runCommand(t, 10*time.Minute, "", words[0], words[1:]...)
-			if err != nil || !strings.Contains(string(stdout), "--- PASS: TestStores/s3") {
-				t.Errorf("TestStores/s3 has not passed (%v):\n%s%s", err, stdout, stderr)
+			addresses := []string{s.address(s.endpoint, "")}
+			if name == "seaweedfs" { // it accepts the signatures of Google's HMAC keys, whose region is "auto"
+				addresses = append(addresses, fmt.Sprintf("gs://%s?endpoint=http://%s", s3Bucket, s.endpoint))
+			}
+			for _, address := range addresses {
+				words := append(s3Writer.commandPrefix(), "KRAFTGO_TEST_STORE="+address,
+					"go", "test", "github.com/kraftgo/kraftgo/storage/bucket/store", "-count", "1", "-v", "-run", "TestStores$/server")
+				stdout, stderr, err := runCommand(t, 10*time.Minute, "", words[0], words[1:]...)
+				if err != nil || !strings.Contains(string(stdout), "--- PASS: TestStores/server") {
+					t.Errorf("TestStores has not passed for %s (%v):\n%s%s", address, err, stdout, stderr)
+				}
 			}
 		})
 	}

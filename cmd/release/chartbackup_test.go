@@ -65,6 +65,8 @@ func TestChartRefusesWrongBackupsAndRestores(t *testing.T) {
 		"backup: {address: /backup/../data, keySecret: key, claim: c}":    "want s3://",
 		"backup: {address: 's3://u:p@b/p', keySecret: key}":               "has a login",
 		"backup: {address: /backup/p, keySecret: key}":                    "backup.claim:",
+		"backup: {address: azure://account, keySecret: key}":              "ACCOUNT/CONTAINER",
+		"backup: {address: 'azure://acc/c?sig=x', keySecret: key}":        "has a login",
 		"restore: {point: 7}":                                             "restore.address:",
 		"{backup: {address: none}, restore: {address: s3://b/p}}":         "backup.keySecret:",
 		"{backup: {keySecret: key}, restore: {address: s3://b/p}}":        "none for a drill",
@@ -86,6 +88,20 @@ func TestChartTakesALastPointUnlessItCannot(t *testing.T) {
 	for values, want := range map[string]bool{"": true, "hooks: {skipLastPoint: true}": false, "image: {tag: 0.4.0}": false} {
 		if _, got := c.render(t, backupValues+values)["Job/events-last-point"]; got != want {
 			t.Errorf("%q: the hook is there: %t, want %t", values, got, want)
+		}
+	}
+}
+
+func TestChartHasValuesForEachCloud(t *testing.T) {
+	c := newChart(t)
+	for values, want := range map[string]string{
+		"backup: {address: 'gs://b/p?instance-role=true', keySecret: key}":                        "cluster.bucket.url=gs://b/p?instance-role=true",
+		"backup: {address: azure://account/c, keySecret: key}":                                    "cluster.bucket.url=azure://account/c",
+		"serviceAccountAnnotations: {azure.workload.identity/client-id: id}":                      `"azure.workload.identity/use":"true"`,
+		"{backup: {credentialsSecret: keys}, settings: {cluster.replication.bucket.url: s3://b}}": `secretRef: {name: "keys"}`,
+	} {
+		if text, err := c.helm(t, values, "template", "events", "--show-only", "templates/statefulset.yaml"); err != nil || !strings.Contains(text, want) {
+			t.Errorf("%s: the StatefulSet lacks %s (%v)", values, want, err)
 		}
 	}
 }

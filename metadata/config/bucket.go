@@ -32,7 +32,7 @@ const NoBucket = "none"
 const BackupStatus = "kraftgo.backup"
 
 var bucketKeys = []Key{
-	{Name: BucketURL, Scope: Broker, Type: String, NullDefault: true, Doc: "Where the cluster keeps its backup: s3://BUCKET/PREFIX, or a directory that all nodes share. none ends a backup. (kraftgo's own)"},
+	{Name: BucketURL, Scope: Broker, Type: String, NullDefault: true, Doc: "Where the cluster keeps its backup: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX, or a directory that all nodes share. none ends a backup. (kraftgo's own)"},
 	{Name: BucketKeyFile, Scope: Broker, Type: String, NullDefault: true, Doc: "A file with the keys of the backup, one in each line. The first one of the controller encrypts new objects. (kraftgo's own)"},
 	{Name: BucketWindow, Scope: Broker, Type: Long, Default: "604800000", Min: 1000, Max: maxLong, Doc: "How long the points of the backup are kept. (kraftgo's own)"},
 	{Name: BucketInterval, Scope: Broker, Type: Long, Default: "30000", Min: 100, Max: maxLong, Doc: "The time between two points of the backup. More than a day counts as a day. (kraftgo's own)"},

@@ -31,22 +31,29 @@ var addressOptions = map[string][]string{
 
 var addressings = map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS}
 
-var errLoginInAddress = errors.New("the address of the bucket has a login, which logs would show: give it in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+var errLoginInAddress = errors.New("the address of the bucket has a login, which logs would show: give it in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in the variables of your cloud ('kraftgo manual backup')")
 
 // strictOptions finds the options that must not be dropped silently. The others were, by earlier releases, and an
 // address that has worked there must go on working.
 var strictOptions = regexp.MustCompile(`(?:^|[&;?])(profile|addressing|dual-stack|sse-kms-key|sse)\b`)
 
-func checkAddress(u *url.URL) error {
-	query := u.Query()
+func checkOptions(query url.Values, known map[string][]string) error {
 	for name := range query {
-		values, isKnown := addressOptions[name]
+		values, isKnown := known[name]
 		switch value := query.Get(name); {
 		case !isKnown:
-			return fmt.Errorf("the address of the bucket has the option %q: want one of %s", name, strings.Join(slices.Sorted(maps.Keys(addressOptions)), ", "))
+			return fmt.Errorf("the address of the bucket has the option %q: want one of %s", name, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		case value != "" && values != nil && !slices.Contains(values, value):
 			return fmt.Errorf("the address of the bucket has %s=%s: want %s", name, value, strings.Join(values, " or "))
 		}
+	}
+	return nil
+}
+
+func checkAddress(u *url.URL) error {
+	query := u.Query()
+	if err := checkOptions(query, addressOptions); err != nil {
+		return err
 	}
 	for _, match := range strictOptions.FindAllStringSubmatch(u.RawQuery, -1) {
 		if name := match[1]; len(query[name]) != 1 || query.Get(name) == "" {
@@ -74,14 +81,42 @@ func serverOf(query url.Values) (endpoint *url.URL, region string, err error) {
 	}
 	text = cmp.Or(query.Get("endpoint"), text, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
 	region = cmp.Or(query.Get("region"), region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
-	endpoint, err = url.Parse(text)
+	endpoint, err = parseEndpoint(text, "")
+	return endpoint, region, err
+}
+
+// parseEndpoint accepts no path but the allowed one.
+func parseEndpoint(text, allowedPath string) (*url.URL, error) {
+	endpoint, err := url.Parse(text)
 	switch {
 	case err == nil && endpoint.User != nil:
-		return nil, "", errLoginInAddress
-	case err != nil, endpoint.Scheme != "http" && endpoint.Scheme != "https", endpoint.Host == "", strings.Trim(endpoint.Path, "/") != "":
-		return nil, "", errors.New("the endpoint of the bucket must be https://HOST or http://HOST, with a port if needed")
+		return nil, errLoginInAddress
+	case err != nil, endpoint.Scheme != "http" && endpoint.Scheme != "https", endpoint.Host == "", prefixOf(endpoint) != "" && prefixOf(endpoint) != allowedPath+"/":
+		return nil, errors.New("the endpoint of the bucket must be https://HOST or http://HOST, with a port if needed")
 	}
-	return endpoint, region, nil
+	return endpoint, nil
+}
+
+// prefixOf returns the path without its first slash. It is "" or ends with a slash.
+func prefixOf(u *url.URL) string { return strings.TrimPrefix(strings.Trim(u.Path, "/")+"/", "/") }
+
+var signatureOption = regexp.MustCompile(`(?i)([?&;]|%3F|%26)sig(=|%3D)|AccountKey=`)
+
+// HasLogin reports whether an address has a password, a key or a signature, which must not be shown.
+func HasLogin(address string) bool {
+	return strings.Contains(address, "://") && strings.Contains(address, "@") || signatureOption.MatchString(address)
+}
+
+// checkCloudAddress is checkAddress for Azure and Google.
+func checkCloudAddress(u *url.URL) error {
+	if HasLogin(u.String()) {
+		return errLoginInAddress
+	}
+	query, err := url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return errors.New("the address of the bucket must have & between its options")
+	}
+	return checkOptions(query, map[string][]string{"endpoint": nil, "instance-role": addressOptions["instance-role"]})
 }
 
 // encryptionOf returns the encryption that uploads ask of the server, or nil.

@@ -34,6 +34,8 @@ type s3 struct {
 	// trust adds the private authorities to the transport. It runs at the first request, since a node opens
 	// its bucket often, and uses only the first store.
 	trust func() error
+	// isGoogle says that the address begins with gs://. Such a store has no keys, transport and trust.
+	isGoogle bool
 }
 
 func openS3(u *url.URL) (*s3, error) {
@@ -49,18 +51,17 @@ func openS3(u *url.URL) (*s3, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport, err := minio.DefaultTransport(true)
+	transport, err := newTransport()
 	if err != nil {
 		return nil, err
 	}
-	transport.ResponseHeaderTimeout = 0 // it would end an upload whose last bytes are still on their way
 	keys := &keyProvider{source: awskeys.Source{Profile: query.Get("profile"), MayAskInstance: query.Get("instance-role") == "true"}}
 	s := &s3{
-		keys: keys, bucket: u.Host, prefix: strings.TrimPrefix(strings.Trim(u.Path, "/")+"/", "/"), encryption: encryption, transport: watchedTransport{transport},
+		keys: keys, bucket: u.Host, prefix: prefixOf(u), encryption: encryption, transport: watchedTransport{transport},
 		trust: sync.OnceValue(func() error { return keys.source.Trust(transport.TLSClientConfig) }),
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Transport: s,
+		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Transport: notFoundCheck{s},
 		Region: region, BucketLookup: addressings[query.Get("addressing")], MaxRetries: s3Tries,
 	})
 	if err != nil {
@@ -125,6 +126,8 @@ func (s *s3) explain(err error, right, name string) error {
 		return fmt.Errorf("%s: %w", name, ErrNotFound)
 	case answer.Code == minio.NoSuchBucket:
 		return fmt.Errorf("the server has no bucket %s: create it, or correct the address", s.bucket)
+	case s.isGoogle && (answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized):
+		return fmt.Errorf("the server denies %s for %s/%s%s (%s): check the credentials and this machine's clock. They need the role roles/storage.objectUser", strings.TrimPrefix(right, "s3:"), s.bucket, s.prefix, name, answer.Code)
 	case answer.Code == minio.InvalidAccessKeyID || answer.Code == minio.SignatureDoesNotMatch:
 		return fmt.Errorf("the server refuses the credentials (%s): check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the region. The endpoint and the region of a profile count only with profile=NAME in the address", answer.Code)
 	case answer.Code == "RequestTimeTooSkewed": // its status is that of a missing right
@@ -142,10 +145,26 @@ func (s *s3) explain(err error, right, name string) error {
 func (s *s3) Put(ctx context.Context, name string, content []byte) error {
 	_, err := s.client.Client.PutObject(countingStalls(ctx), s.bucket, s.prefix+name, bytes.NewReader(content), int64(len(content)),
 		minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true, ServerSideEncryption: s.encryption})
-	if minio.ToErrorResponse(err).Code == minio.AccessDenied && s.encryption == nil {
+	if minio.ToErrorResponse(err).Code == minio.AccessDenied && s.encryption == nil && !s.isGoogle {
 		return fmt.Errorf("%w. If the bucket's policy demands encryption, add sse=AES256 or sse=aws:kms to the address", s.explain(err, "s3:PutObject", name))
 	}
 	return s.explain(err, "s3:PutObject", name)
+}
+
+// Get implements [Store].
+func (s *s3) Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error) {
+	buffer, err := getInRanges(ctx, limit, buffer, func(ctx context.Context, from int) (objectRange, error) {
+		var options minio.GetObjectOptions
+		if err := options.SetRange(int64(from), int64(limit)-1); err != nil {
+			return objectRange{}, err
+		}
+		body, info, header, err := s.client.GetObject(ctx, s.bucket, s.prefix+name, options)
+		if from == 0 && minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
+			return emptyObject, nil
+		}
+		return objectRange{body, info.Size, info.ETag, header.Get("Content-Range")}, err
+	})
+	return buffer, s.explain(err, "s3:GetObject", name)
 }
 
 // List implements [Store].

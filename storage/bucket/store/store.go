@@ -1,5 +1,6 @@
-// Package store has the places that keep the objects of a bucket: a server that speaks S3, a
-// directory, and memory for tests. A store knows names and bytes; package bucket knows what they mean.
+// Package store has the places that keep the objects of a bucket: a server that speaks S3, Google Cloud
+// Storage, Azure Blob Storage, a directory, and memory for tests. A store knows names and bytes; package
+// bucket knows what they mean.
 package store
 
 import (
@@ -33,29 +34,40 @@ type Store interface {
 	Delete(ctx context.Context, name string) error
 }
 
+const addressForms = "s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX or a directory"
+
 // Open returns the store at an address, and that address in a form that is the same on every machine.
-// The address is s3://BUCKET/PREFIX or a directory. Open sends no request.
-func Open(address string) (_ Store, canonical string, err error) {
+// Open sends no request.
+func Open(address string) (s Store, canonical string, err error) {
 	scheme, _, isURL := strings.Cut(address, "://")
 	switch {
 	case address == "":
-		return nil, "", errors.New("the address of the bucket is empty: want s3://BUCKET/PREFIX or a directory")
-	case !isURL && strings.HasPrefix(address, "s3:"):
-		return nil, "", errors.New("the address of the bucket has too few slashes: want s3://BUCKET/PREFIX")
+		return nil, "", errors.New("the address of the bucket is empty: want " + addressForms)
+	case signatureOption.MatchString(address):
+		return nil, "", errLoginInAddress
+	case !isURL && (strings.HasPrefix(address, "s3:") || strings.HasPrefix(address, "gs:/") || strings.HasPrefix(address, "azure:/")):
+		return nil, "", errors.New("the address of the bucket has too few slashes: want " + addressForms)
 	case !isURL:
 		dir, err := filepath.Abs(address)
 		return Directory(dir), dir, err
-	case scheme != "s3":
-		return nil, "", fmt.Errorf("the address of the bucket begins with %s://: want s3://BUCKET/PREFIX or a directory. For another server than Amazon's, add ?endpoint=https://HOST", scheme)
 	}
 	u, err := url.Parse(address)
 	if err != nil {
 		return nil, "", fmt.Errorf("the address of the bucket: %w", errors.Unwrap(err)) // without the URL, which may have a password
 	}
-	s, err := openS3(u)
+	switch scheme {
+	case "s3":
+		s, err = openS3(u)
+	case "gs":
+		s, err = openGoogle(u)
+	case "azure":
+		s, err = openAzure(u)
+	default:
+		err = fmt.Errorf("the address of the bucket begins with %s://: want %s. For another server than Amazon's, add ?endpoint=https://HOST", scheme, addressForms)
+	}
 	if err != nil {
 		return nil, "", err
 	}
-	u.Path, u.RawQuery = strings.TrimSuffix("/"+s.prefix, "/"), strings.NewReplacer("%3A", ":", "%2F", "/").Replace(u.Query().Encode())
+	u.Path, u.RawQuery = strings.TrimSuffix("/"+prefixOf(u), "/"), strings.NewReplacer("%3A", ":", "%2F", "/").Replace(u.Query().Encode())
 	return s, u.String(), nil
 }

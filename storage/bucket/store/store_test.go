@@ -26,15 +26,15 @@ func list(ctx context.Context, s Store, folder, after string) (names []string, e
 	return names, nil
 }
 
-// All stores behave alike. KRAFTGO_TEST_S3 adds a server, as in s3://bucket?endpoint=http://127.0.0.1:8333.
+// All stores behave alike. KRAFTGO_TEST_STORE adds a server, as in s3://bucket?endpoint=http://127.0.0.1:8333.
 func TestStores(t *testing.T) {
 	stores := map[string]Store{"memory": &Memory{}, "directory": Directory(t.TempDir())}
-	if address := os.Getenv("KRAFTGO_TEST_S3"); address != "" {
+	if address := os.Getenv("KRAFTGO_TEST_STORE"); address != "" {
 		s, _, err := Open(strings.Replace(address, "?", "/"+rand.Text()+"?", 1))
 		if err != nil {
 			t.Fatal(err)
 		}
-		stores["s3"] = s
+		stores["server"] = s
 	}
 	for name, s := range stores {
 		t.Run(name, func(t *testing.T) {
@@ -54,6 +54,10 @@ func TestStores(t *testing.T) {
 				if got, err := s.Get(ctx, "b/1", limit, []byte(">")); string(got) != want || err != nil {
 					t.Errorf("Get of %d bytes: got %q and the error %v, want %q", limit, got, err, want)
 				}
+			}
+			putErr := s.Put(ctx, "b/1", nil)
+			if got, err := s.Get(ctx, "b/1", 4, nil); len(got) > 0 || err != nil || putErr != nil {
+				t.Errorf("an object that is replaced by an empty one: got %q, and the errors %v and %v", got, putErr, err)
 			}
 			err := errors.Join(s.Delete(ctx, "b/1"), s.Delete(ctx, "b/1"))
 			if _, getErr := s.Get(ctx, "b/1", 1, nil); err != nil || !errors.Is(getErr, ErrNotFound) {
@@ -85,6 +89,9 @@ func TestAMissingDirectoryIsNoEmptyStore(t *testing.T) {
 func TestAddresses(t *testing.T) {
 	for address, want := range map[string]string{
 		"s3://b/prod/": "s3://b/prod", "s3://b": "s3://b", "s3://b/p?region=r&endpoint=http://h:1": "s3://b/p?endpoint=http://h:1&region=r",
+		"gs://b/p/": "gs://b/p", "gs://b?region=r": `"region"`, "gs:/b": "too few slashes", "gs://u:secret@b": "has a login",
+		"azure://acc/c/p/?endpoint=http://h/acc": "azure://acc/c/p?endpoint=http://h/acc", "azure://acc": "ACCOUNT/CONTAINER", "azure://acc.blob.core.windows.net/c": "bare name",
+		"azure://acc/c?sv=1&sig=secret": "has a login", "AccountName=a;AccountKey=secret": "has a login",
 		"https://b/p": "want s3://", "s3://u:secret@b/p": "has a login", "s3://h:9000/b": "?endpoint=", "s3://b?endpont=x": `"endpont"`, "s3://b?endpoint=h": "must be https://",
 	} {
 		if _, got, err := Open(address); err == nil && got != want || err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret@")) {

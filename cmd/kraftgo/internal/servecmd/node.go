@@ -43,7 +43,7 @@ func NodeFlags() []cli.Flag {
 		&cli.StringFlag{Name: "broker-id", Usage: "the broker's `ID` (broker.id); by default the cluster chooses"},
 		&cli.StringSliceFlag{Name: "seed", Usage: "the gossip address of another node, `HOST:PORT`; may be repeated (cluster.seeds)"},
 		&cli.StringFlag{Name: "secret-file", Usage: "a `FILE` with the secret that all nodes of the cluster share (cluster.secret.file)"},
-		&cli.StringFlag{Name: "bucket", Usage: "back the cluster up to `ADDRESS`: s3://BUCKET/PREFIX, or a directory that all nodes share (cluster.bucket.url)"},
+		&cli.StringFlag{Name: "bucket", Usage: "back the cluster up to `ADDRESS`: s3://BUCKET/PREFIX, gs://..., azure://..., or a shared directory (cluster.bucket.url)"},
 		bucketcmd.KeyFlag(),
 		&cli.StringFlag{Name: "log-level", Usage: "debug, info, warn or error (log.level)"},
 		&cli.StringFlag{Name: "log-format", Usage: "text, or json with one object on each line (log.format)"},

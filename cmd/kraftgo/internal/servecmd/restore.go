@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/bucketcmd"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/bucket/store"
 )
 
 // restoreFlags returns the flags with which a node that founds a cluster restores it.
@@ -31,8 +32,8 @@ func restoreFlags() []cli.Flag {
 // addRestoreSettings checks the addresses of buckets, and completes the settings of a restore.
 func addRestoreSettings(c *cli.Context, settings map[string]string) error {
 	for _, name := range []string{config.BucketURL, config.RestoreURL, config.ReplicationBucketURL} {
-		if strings.Contains(settings[name], "://") && strings.Contains(settings[name], "@") {
-			return fmt.Errorf("%s has a login, which clients could read: give it in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", name)
+		if store.HasLogin(settings[name]) {
+			return fmt.Errorf("%s has a login, which clients could read: give it in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in the variables of your cloud ('kraftgo manual backup')", name)
 		}
 	}
 	if settings[config.RestoreURL] == "" {

@@ -41,7 +41,7 @@ storage:
 
 # A continuous backup to a bucket ('kraftgo manual kubernetes#back-up-and-restore'). A restore uses the Secrets and the claim too.
 backup:
-  address: "" # s3://BUCKET/PREFIX, or /backup/NAME in the claim. none ends a backup
+  address: "" # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX, or /backup/NAME in the claim. none ends a backup
   window: "" # how long points are kept, such as 30d. "": 7 days
   keySecret: "" # your own Secret with the key named key, which encrypts the backup. The chart never makes or deletes it
   credentialsSecret: "" # a Secret with variables, such as AWS_ACCESS_KEY_ID. For a role, use serviceAccountAnnotations

@@ -33,17 +33,18 @@ The values backup and restore may be missing: 'helm upgrade --reuse-values' take
 {{- if and $backup.address (ne $backup.address "none") }}{{ $_ := set $addresses "backup.address" $backup.address }}{{ end }}
 {{- with $restore.address }}{{ $_ := set $addresses "restore.address" . }}{{ end }}
 {{- range $value, $address := $addresses }}
-{{- if contains "@" $address }}
+{{- if regexMatch "@|[?&;]sig=" $address }}
 {{- fail (printf "%s: the address has a login, which clients could read. Put it into the Secret of backup.credentialsSecret" $value) }}
-{{- else if not (regexMatch "^(s3://[^/?:]+([/?].*)?|/backup(/[A-Za-z0-9_][A-Za-z0-9._-]*)+/?)$" $address) }}
-{{- fail (printf "%s: want s3://BUCKET/PREFIX, or /backup/NAME for a directory in backup.claim" $value) }}
+{{- else if not (regexMatch "^((s3://|gs://|azure://[a-z0-9]+/)[^/?:]+([/?].*)?|/backup(/[A-Za-z0-9_][A-Za-z0-9._-]*)+/?)$" $address) }}
+{{- fail (printf "%s: want s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX, or /backup/NAME for a directory in backup.claim" $value) }}
 {{- else if and (hasPrefix "/" $address) (not $backup.claim) }}
 {{- fail (printf "backup.claim: %s is a directory. Name an existing claim that all nodes share" $value) }}
 {{- else if not $backup.keySecret }}
 {{- fail (printf "backup.keySecret: %s needs the key of the backup. Name a Secret of your own that has it under the name key" $value) }}
 {{- end }}
 {{- end }}
-{{- if and (not $backup.address) (not $restore.address) (or $backup.window $backup.keySecret $backup.credentialsSecret $backup.claim) }}
+{{- $hasUnusedCredentials := and $backup.credentialsSecret (not (hasKey (.Values.settings | default dict) "cluster.replication.bucket.url")) }}
+{{- if and (not $backup.address) (not $restore.address) (or $backup.window $backup.keySecret $hasUnusedCredentials $backup.claim) }}
 {{- fail "backup.address: the other values of backup make no backup without it. Give s3://BUCKET/PREFIX, /backup/NAME or none" }}
 {{- end }}
 {{- range $setting, $_ := .Values.settings }}

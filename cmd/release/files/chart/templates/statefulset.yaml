@@ -25,7 +25,9 @@ spec:
       {{- include "kraftgo.nodeLabels" . | nindent 6 }}
   template:
     metadata:
-      labels: {{ merge (include "kraftgo.nodeLabels" . | fromYaml) ($v.podLabels | default dict) ($v.commonLabels | default dict) | toJson }}
+      {{- /* Azure gives a token only to pods with this label. */}}
+      {{- $identity := hasKey ($v.serviceAccountAnnotations | default dict) "azure.workload.identity/client-id" | ternary (dict "azure.workload.identity/use" "true") dict }}
+      labels: {{ merge (include "kraftgo.nodeLabels" . | fromYaml) ($v.podLabels | default dict) ($v.commonLabels | default dict) $identity | toJson }}
       annotations: {{ merge (dict "kubectl.kubernetes.io/default-container" "kraftgo") $v.podAnnotations | toJson }}
     spec:
       {{- include "kraftgo.pod" . | nindent 6 }}
