@@ -122,6 +122,9 @@ func (n *Node) registration() (metadata.RegisterBroker, error) {
 		Internal: n.sockets.InternalAddr, Gossip: n.sockets.GossipAddr, Features: control.SupportedFeatures(),
 		Cordoned: n.settings.StaticText(config.CordonedLogDirs), MinInSync: int32(n.settings.StaticMinInSync()), Replicated: n.settings.StaticText("log.durability") == "replicated",
 	}
+	if n.settings.StaticText("replica.selector.class") == config.RackAwareSelector {
+		r.Features = append(r.Features, control.FollowerFetching)
+	}
 	if n.partitions.storage.IgnoresCase() {
 		r.Features = append(r.Features, control.IgnoredCase)
 	}

@@ -25,7 +25,7 @@ func soundCluster() *Observations {
 	for i, b := range o.Brokers {
 		b.Host, b.Rack = fmt.Sprintf("host%d", b.ID), fmt.Sprintf("rack%d", b.ID)
 		o.BrokerSettings[b.ID] = map[string]string{
-			"replica.lag.time.max.ms": "30000", "replica.fetch.wait.max.ms": "500", "default.replication.factor": "3", "min.insync.replicas": "2", "socket.request.max.bytes": "104857600",
+			"replica.selector.class": "any", "replica.lag.time.max.ms": "30000", "replica.fetch.wait.max.ms": "500", "default.replication.factor": "3", "min.insync.replicas": "2", "socket.request.max.bytes": "104857600",
 		}
 		o.Nodes = append(o.Nodes, NodeReport{Broker: b.ID, ClockOffset: time.Duration(i) * time.Millisecond, ClockUncertainty: time.Millisecond, Report: measure.Report{
 			Directories: []measure.Directory{{Path: "/data", FreeBytes: 50e9, TotalBytes: 100e9, Syncs: 100, MedianSyncMicros: 300, SlowSyncMicros: 2000, BytesPerSecond: 300e6}},
@@ -80,6 +80,7 @@ func TestCheckNamesEachFault(t *testing.T) {
 		"critical default-replicas-too-many: ...":                                                                 func(o *Observations) { o.Features = Features{}; brokers("default.replication.factor", "5")(o) },
 		"warning rack-missing: ...have none: 2...--rack...":                                                       func(o *Observations) { o.Brokers[1].Rack = "" },
 		"warning rack-shared: 1 partition...t-0...'kraftgo reassign plan --racks...":                              func(o *Observations) { o.Brokers[1].Rack = "rack1"; replicas(1, 2)(o) },
+		"note follower-fetching-off: ...RackAwareReplicaSelector...client.rack":                                   brokers("replica.selector.class", ""),
 		"note shared-host: the brokers 1,2 are on one machine...":                                                 func(o *Observations) { o.Brokers[1].Host = "host1" },
 		"note even-voters: 2 nodes...":                                                                            func(o *Observations) { o.Brokers, o.Quorum.Replicas = o.Brokers[:2], o.Quorum.Replicas[:2] },
 		"warning not-well: ...'kraftgo cluster health'...":                                                        func(o *Observations) { o.Brokers[1].State = StateFenced },

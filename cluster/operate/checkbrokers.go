@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -130,6 +131,7 @@ func (f *findings) assessRacks(o *Observations) {
 	if len(byRack) < 2 {
 		return
 	}
+	f.assessFollowerFetching(o)
 	sizes := []string{}
 	least, most := len(o.Brokers), 0
 	for _, rack := range slices.Sorted(maps.Keys(byRack)) {
@@ -157,5 +159,17 @@ func (f *findings) assessRacks(o *Observations) {
 		p := together.problem("rack-shared", Warning, "%s "+together.pick("has", "have")+" all replicas in one rack")
 		p.Why, p.Next = "if that rack fails, "+together.pick("it", "they")+" cannot be used", "'kraftgo reassign plan --racks --spread --out plan.json' plans moves, and 'kraftgo reassign apply plan.json' does them"
 		*f = append(*f, p)
+	}
+}
+
+// assessFollowerFetching is for a cluster with several racks. An operator who has set any selector has decided.
+func (f *findings) assessFollowerFetching(o *Observations) {
+	const setting = "replica.selector.class"
+	for _, settings := range o.BrokerSettings {
+		if settings[setting] == "" {
+			f.add(Note, "follower-fetching-off", NoBroker, "consumers read from leaders in other racks, and clouds bill the traffic between zones",
+				"the brokers are in several racks, and "+setting+" is not set", o.howToSet(setting+"="+config.RackAwareSelector)+", and give each consumer its zone as client.rack")
+			return
+		}
 	}
 }

@@ -96,6 +96,7 @@ func TestChartHasValuesForEachCloud(t *testing.T) {
 	c := newChart(t)
 	for values, want := range map[string]string{
 		"backup: {address: 'gs://b/p?instance-role=true', keySecret: key}":                        "cluster.bucket.url=gs://b/p?instance-role=true",
+		"rack: {followerFetching: true}":                                                          "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
 		"backup: {address: azure://account/c, keySecret: key}":                                    "cluster.bucket.url=azure://account/c",
 		"serviceAccountAnnotations: {azure.workload.identity/client-id: id}":                      `"azure.workload.identity/use":"true"`,
 		"{backup: {credentialsSecret: keys}, settings: {cluster.replication.bucket.url: s3://b}}": `secretRef: {name: "keys"}`,

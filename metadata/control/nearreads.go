@@ -9,9 +9,13 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
+// FollowerFetching is among the features of a broker that was started with the rack-aware selector. Like
+// [IgnoredCase], it is never finalized.
+var FollowerFetching = metadata.FeatureRange{Name: "kraftgo.follower.fetching", Max: 1}
+
 // strandsConsumers reports whether a follower that may have the consumers of its rack leaves the ISR
 // because it is down. It cannot send them back itself, and franz-go would wait for it for 30 minutes
-// unless the leader epoch rises. The controller knows the selector only if the metadata has it.
+// unless the leader epoch rises.
 func (e *electionRules) strandsConsumers(topic string, p *metadata.PartitionInfo, isr []wire.BrokerID) bool {
 	// A new epoch would make a coordinator load its state again.
 	if InternalTopic(topic) || p.Leader == wire.NoBroker {
@@ -25,5 +29,9 @@ func (e *electionRules) strandsConsumers(topic string, p *metadata.PartitionInfo
 	}
 	const setting = "replica.selector.class"
 	all := metadata.Resource{Type: metadata.ResourceBroker}
-	return cmp.Or(e.m.Config(ownResource(p.Leader))[setting], e.m.Config(all)[setting]) == config.RackAwareSelector
+	if selector := cmp.Or(e.m.Config(ownResource(p.Leader))[setting], e.m.Config(all)[setting]); selector != "" {
+		return selector == config.RackAwareSelector
+	}
+	leader := e.m.Broker(p.Leader)
+	return leader != nil && leader.Supports(FollowerFetching.Name) == FollowerFetching
 }

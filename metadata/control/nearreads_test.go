@@ -22,3 +22,16 @@ func TestALostFollowerRaisesTheEpochOnlyWhileTheWatermarkCanMove(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSelectorOfALeadersStartCounts(t *testing.T) {
+	for _, features := range [][]metadata.FeatureRange{nil, {FollowerFetching}} {
+		s := newStateWithTopic(t, 3, &metadata.PartitionRecord{Replicas: ids(1, 2, 3), ISR: ids(1, 2, 3), Leader: 1})
+		s.image().Broker(1).Features = features
+		s.image().Broker(2).Rack = new("b")
+		before := s.partition().LeaderEpoch
+		s.commit(Fence(s.image(), 2, false)...)
+		if p := s.partition(); (p.LeaderEpoch > before) != (features != nil) {
+			t.Errorf("with the features %v, the leader epoch goes from %d to %d", features, before, p.LeaderEpoch)
+		}
+	}
+}

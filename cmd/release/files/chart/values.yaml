@@ -68,6 +68,7 @@ rack:
   # none: the brokers have no rack.
   from: machine
   label: topology.kubernetes.io/zone
+  followerFetching: false # consumers whose client.rack is a zone read from a replica in that zone
 
 scheduling:
   onePerMachine: true # false, for tests: nodes share a machine if there are too few

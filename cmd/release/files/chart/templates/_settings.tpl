@@ -18,6 +18,9 @@
 {{- define "kraftgo.settings" -}}
 {{- $needed := include "kraftgo.neededEntries" . | fromJson }}
 {{- $settings := merge (include "kraftgo.backupSettings" . | fromJson) (.Values.settings | default dict) }}
+{{- if .Values.rack.followerFetching }}
+{{- $settings = merge $settings (dict "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector") }}
+{{- end }}
 {{- include "kraftgo.mendIntegers" (list "settings" $settings) }}
 {{- range $name, $value := $settings }}
 {{- $separator := eq $name "super.users" | ternary ";" "," }}
