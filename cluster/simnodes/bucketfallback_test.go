@@ -64,6 +64,8 @@ func (d *dataSimulation) wantLatency(when, topic string, period, least, most tim
 func TestAFailingReplicationBucketOnlyDelays(t *testing.T) {
 	runWithAcksOne(t, func(r *transferRun) {
 		b := r.moveToThreeRacks(bystanderTopic)
+		r.mustElect()
+		b.awaitUploads()
 		before := r.partition()
 		r.wantLatency("without a fault", bystanderTopic, 5*time.Second, 150*time.Millisecond, 400*time.Millisecond)
 		for _, fault := range simulated.BucketFaults {
@@ -119,18 +121,18 @@ func TestAPlannedLeaderChangeBypassesTheReplicationBucket(t *testing.T) {
 	runWithAcksOne(t, func(r *transferRun) {
 		b := r.moveToThreeRacks(bystanderTopic)
 		for _, order := range [][]int32{{3, 1, 2}, {1, 2, 3}, {2, 3, 1}} {
-			r.assign(order...)
 			b.awaitUploads()
 			b.store.SetFault("hangs", 1)
+			r.assign(order...)
 			r.mustElect()
 			b.store.SetFault("", 0)
 		}
 
 		// The next leader's disk keeps this transfer pending.
-		r.assign(3, 1, 2)
 		b.awaitUploads()
 		resume := r.nodes[2].disk.HangSyncs()
 		r.pause(100 * time.Millisecond)
+		r.assign(3, 1, 2)
 		elected := make(chan error)
 		go func() { elected <- r.elect() }()
 		r.pause(200 * time.Millisecond)
