@@ -216,6 +216,11 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 	if slices.Contains(names, measure.ClockStatusSetting) && b.ClockStatus != nil {
 		add(measure.ClockStatusSetting, b.describeClock())
 	}
+	if slices.Contains(names, measure.RackTrafficSetting) && b.Bucket != nil {
+		t := measure.RackTraffic{Replication: b.RackTraffic.Replication.Load(), Bucket: b.Bucket.Status().UploadedBytes, Consumers: b.RackTraffic.Consumers.Load()}
+		text, _ := json.Marshal(t) // it has only numbers
+		add(measure.RackTrafficSetting, string(text))
+	}
 	if slices.Contains(names, duty.StatusSetting) && b.Duties != nil {
 		add(duty.StatusSetting, b.describeDuties(r))
 	}

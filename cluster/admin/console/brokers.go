@@ -35,9 +35,14 @@ func (v *visit) brokerList(ctx context.Context) (*content, error) {
 		defer v.console.survive(nil)
 		v.cluster.FindVersions(ctx, answering)
 	})
+	var traffic []fact
+	call.Go(func() {
+		defer v.console.survive(nil)
+		traffic = v.rackTraffic(ctx, s.Brokers)
+	})
 	v.cluster.FindSizes(ctx, answering)
 	call.Wait()
-	c := &content{Table: newTable("", "#Broker", "State", "Address", "Rack", "Quorum", "#Leaders", "#Replicas", "#Size", "Version", "")}
+	c := &content{Facts: traffic, Table: newTable("", "#Broker", "State", "Address", "Rack", "Quorum", "#Leaders", "#Replicas", "#Size", "Version", "")}
 	for _, b := range s.Brokers {
 		state, action := brokerState(b), link{Text: "Drain", URL: changeURL("drain", "broker", itoa(b.ID))}
 		switch {
@@ -55,6 +60,23 @@ func (v *visit) brokerList(ctx context.Context) (*content, error) {
 			cell{Text: cmp.Or(b.Version, "-"), Tone: "muted"}, links(action))
 	}
 	return c, nil
+}
+
+// rackTraffic returns nothing for brokers without racks, and for those of Apache Kafka.
+func (v *visit) rackTraffic(ctx context.Context, brokers []*operate.Broker) []fact {
+	sum, reported := v.cluster.RackTraffic(ctx, brokers)
+	if reported == 0 {
+		return nil
+	}
+	since := "since each broker's start"
+	if reported < len(brokers) {
+		since += fmt.Sprintf("; %d of them did not report", len(brokers)-reported)
+	}
+	return []fact{
+		{Label: "Replication across racks", Value: operate.FormatBytes(sum.Replication), Hint: since},
+		{Label: "Replication through the bucket", Value: operate.FormatBytes(sum.Bucket), Hint: "in place of crossing racks"},
+		{Label: "Consumers across racks", Value: operate.FormatBytes(sum.Consumers), Hint: "only those with client.rack"},
+	}
 }
 
 func (v *visit) moves(ctx context.Context) (*content, error) {
