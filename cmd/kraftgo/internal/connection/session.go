@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,6 +85,8 @@ func OpenWith(parent context.Context, s Settings, timeout time.Duration) (*Sessi
 		}
 		return nil, exit.Refuse("no broker answers at %s: %w", where, err)
 	}
+	// The login works. So if a connection of a further client ends at its first request, that broker has died.
+	s.Options = slices.Clip(append(slices.Clip(s.Options), kgo.AlwaysRetryEOF()))
 	out := &Session{Settings: s, Client: client, Admin: kadm.NewClient(client), Cluster: operate.NewClient(client)}
 	out.Ctx, out.cancel = context.WithTimeout(parent, RequestTimeout)
 	return out, nil
