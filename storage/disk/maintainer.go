@@ -67,6 +67,7 @@ func (h *maintenanceHeap) Pop() any {
 func (m *maintainer) start() {
 	m.stopping = make(chan struct{})
 	m.ended.Go(m.run)
+	m.ended.Go(func() { m.d.syncNotes(m.stopping) })
 	m.wakeUp()
 }
 

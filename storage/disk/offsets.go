@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"sync"
+	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/format"
@@ -14,12 +15,13 @@ import (
 )
 
 // offsets is the open offsets file, which has a slot for each replica. The durable offset and the
-// high watermark are written without a sync. They survive the end of the process. After a restart
-// of the machine, the file usually has their last values too, but it may have older ones. The other
+// high watermark are written without a sync. They survive the end of the process. A sync follows within
+// about noteSyncPause, so after a restart of the machine the file may have older values. The other
 // fields are synced when they change.
 type offsets struct {
-	file vfs.File
-	mu   sync.Mutex // locked during a sync, which makes all earlier writes durable
+	file  vfs.File
+	mu    sync.Mutex    // locked during a sync, which makes all earlier writes durable
+	noted chan struct{} // has a token if a durable offset waits for a sync
 }
 
 func openOffsets(fsys vfs.FS, dir string) (*offsets, error) {
@@ -33,7 +35,7 @@ func openOffsets(fsys vfs.FS, dir string) (*offsets, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", name, err)
 	}
-	return &offsets{file: f}, nil
+	return &offsets{file: f, noted: make(chan struct{}, 1)}, nil
 }
 
 // read returns a slot's data. If the slot is damaged or belongs to another replica, the data is
@@ -79,6 +81,30 @@ func (o *offsets) sync() error {
 	return o.file.Sync()
 }
 
+// noteSyncPause is how long a durable offset waits for its sync. After a power cut, recovery can take
+// damage above the stored offset for a torn write. The kernel alone would leave half a minute of
+// acknowledged records there.
+const noteSyncPause = time.Second
+
+// syncNotes syncs the durable offsets until stopping is closed. No producer waits for it.
+func (d *Disk) syncNotes(stopping <-chan struct{}) {
+	for d.Err() == nil {
+		select {
+		case <-stopping:
+			return
+		case <-d.offsets.noted:
+		}
+		select {
+		case <-stopping:
+			return
+		case <-time.After(noteSyncPause):
+		}
+		if err := d.offsets.sync(); err != nil { // see keeper.writeDurably
+			d.markFailed(fmt.Errorf("sync %s: %w", format.SlotsFile, err))
+		}
+	}
+}
+
 // keeper stores the offsets that a log needs after a restart. It writes them to the replica's slot
 // in the offsets file.
 type keeper struct {
@@ -106,6 +132,10 @@ func (k *keeper) Note(durable wire.Offset) {
 	k.data.Watermark = max(k.data.Watermark, watermark)
 	if err := k.writeLocked(); err != nil {
 		k.d.markFailed(fmt.Errorf("write durable offset of %s: %w", k.entry.DirName(), err))
+	}
+	select {
+	case k.d.offsets.noted <- struct{}{}:
+	default:
 	}
 }
 
