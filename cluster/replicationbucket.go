@@ -12,7 +12,7 @@ import (
 )
 
 func openReplicationStore(settings map[string]string) (store.Store, error) {
-	return bucketlink.OpenStore(settings[config.ReplicationBucketURL], settings[config.BucketURL])
+	return bucketlink.OpenStore(settings[config.ReplicationBucketURL], settings[config.BucketURL], settings[config.RestoreURL])
 }
 
 // startBucketTransport starts the transport for replication through a bucket. A broker without a bucket

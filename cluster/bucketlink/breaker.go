@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage/backoff"
@@ -16,10 +17,14 @@ const (
 	maxPause   = 30 * time.Second
 )
 
+// maxSlowRequests in a row count as a failure. A slow one takes more than half of its timeout.
+const maxSlowRequests = 3
+
 // breaker is a circuit breaker for one kind of request.
 type breaker struct {
-	transport *Transport
-	part      string // its name in the health
+	transport    *Transport
+	part         string       // its name in the health
+	slowRequests atomic.Int32 // in a row
 
 	mu      sync.Mutex
 	pause   time.Duration // the last one; 0: all is well
@@ -38,6 +43,7 @@ func (b *breaker) try(ctx context.Context, request func(context.Context) error) 
 	timeout := b.transport.timeout()
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	begin := time.Now()
 	result := make(chan error, 1)
 	go func() { result <- request(bounded) }()
 	var err error
@@ -47,7 +53,12 @@ func (b *breaker) try(ctx context.Context, request func(context.Context) error) 
 		err = bounded.Err()
 	}
 	switch {
+	case err == nil && time.Since(begin) > timeout/2:
+		if b.slowRequests.Add(1) >= maxSlowRequests {
+			b.fail(fmt.Errorf("the bucket is slow: its last requests took more than %s each", timeout/2))
+		}
 	case err == nil:
+		b.slowRequests.Store(0)
 		b.succeed()
 	case ctx.Err() != nil: // the connection has ended, which says nothing about the bucket
 	case bounded.Err() != nil:
@@ -89,7 +100,7 @@ func (b *breaker) succeed() {
 func (b *breaker) forgetIfIdle() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if time.Since(b.retryAt) > maxPause {
+	if time.Since(b.retryAt) > 2*maxPause {
 		b.pause = 0
 		b.transport.opts.Duty.Forget(b.part)
 	}

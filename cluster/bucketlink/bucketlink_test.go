@@ -56,20 +56,34 @@ func TestAnObjectIsEncryptedAndAuthenticated(t *testing.T) {
 	}
 }
 
-type deafStore struct{ store.Store }
+type deafStore struct {
+	store.Store
+	delay time.Duration
+}
 
-func (deafStore) Put(context.Context, string, []byte) error {
-	time.Sleep(time.Minute)
+func (s deafStore) Put(context.Context, string, []byte) error {
+	time.Sleep(s.delay)
 	return nil
 }
 
 func TestALateUploadIsGivenUpThoughTheStoreGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		transport := newTransport(deafStore{}, "c")
+		transport := newTransport(deafStore{delay: time.Minute}, "c")
 		if transport.Upload(t.Context(), nil) != nil || transport.MayUpload() || !transport.Status().IsFallingBack {
 			t.Errorf("the leader does not send directly: %+v", transport.Status())
 		}
 		time.Sleep(time.Minute)
+	})
+}
+
+func TestABucketThatStaysSlowCountsAsFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		transport := newTransport(deafStore{delay: 700 * time.Millisecond}, "c")
+		for i, want := range []bool{false, false, true} {
+			if transport.Upload(t.Context(), nil) == nil || transport.Status().IsFallingBack != want {
+				t.Errorf("after upload %d: %+v", i+1, transport.Status())
+			}
+		}
 	})
 }
 

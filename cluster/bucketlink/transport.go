@@ -62,8 +62,8 @@ func New(o Options) *Transport {
 	return t
 }
 
-// OpenStore opens the store at an address, which must be outside that of the backup. It sends no request.
-func OpenStore(address, backupAddress string) (store.Store, error) {
+// OpenStore opens the store at an address, which must be outside those of backups. It sends no request.
+func OpenStore(address string, backups ...string) (store.Store, error) {
 	if address == "" {
 		return nil, fmt.Errorf("a topic has %s=true, and this broker was started without %s", config.ReplicationBucketEnable, config.ReplicationBucketURL)
 	}
@@ -71,9 +71,11 @@ func OpenStore(address, backupAddress string) (store.Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", config.ReplicationBucketURL, err)
 	}
-	// The backup reports what is wrong with its own address.
-	if _, backup, err := store.Open(backupAddress); err == nil && strings.HasPrefix(pathOf(canonical), pathOf(backup)) {
-		return nil, fmt.Errorf("%s is inside %s, which belongs to the backup: choose another prefix, or better another bucket", config.ReplicationBucketURL, config.BucketURL)
+	for _, other := range backups {
+		// A backup reports what is wrong with its own address.
+		if _, backup, err := store.Open(other); err == nil && strings.HasPrefix(pathOf(canonical), pathOf(backup)) {
+			return nil, fmt.Errorf("%s is inside the backup at %s: choose another prefix, or better another bucket", config.ReplicationBucketURL, backup)
+		}
 	}
 	return s, nil
 }
