@@ -112,6 +112,9 @@ func readEntities(a arguments) (entities []entity, err error) {
 		entities[i].kind = strings.TrimSuffix(plural, "s")
 	}
 	for _, flag := range a.given("topic", "broker", "group", "client", "user", "broker-defaults", "client-defaults", "user-defaults") {
+		if a.has("entity-type") {
+			return nil, fmt.Errorf("give either --entity-type or --%s", flag)
+		}
 		kind, isDefault := strings.CutSuffix(flag, "-defaults")
 		if err := a.require(flag); err != nil && !isDefault {
 			return nil, err

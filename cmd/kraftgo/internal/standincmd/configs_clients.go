@@ -33,8 +33,16 @@ func (k *configsCall) alterClients() error {
 	case !k.hasPasswords():
 		return errors.New("a password needs --entity-type users with --entity-name, and no client")
 	}
+	var steps []func() error
 	for _, change := range k.changes {
-		if err := k.alterPassword(k.entities[0].name, change); err != nil {
+		step, err := k.planPassword(k.entities[0].name, change)
+		if err != nil {
+			return err
+		}
+		steps = append(steps, step)
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
 			return err
 		}
 	}
@@ -43,19 +51,25 @@ func (k *configsCall) alterClients() error {
 
 var passwordForm = regexp.MustCompile(`^(?:iterations=(\d{1,9}),)?password=(.+)$`)
 
-func (k *configsCall) alterPassword(user string, change operate.SettingChange) error {
+// planPassword checks a change, and returns the function that makes it. A call with a wrong change must make none.
+func (k *configsCall) planPassword(user string, change operate.SettingChange) (func() error, error) {
+	if change.Name != "SCRAM-SHA-256" && change.Name != "SCRAM-SHA-512" {
+		return nil, fmt.Errorf("there is no mechanism %q: want SCRAM-SHA-256 or SCRAM-SHA-512", change.Name)
+	}
 	if change.Value == nil {
-		return k.Cluster.DeletePassword(k.Ctx, user, change.Name)
+		return func() error { return k.Cluster.DeletePassword(k.Ctx, user, change.Name) }, nil
 	}
 	parts := passwordForm.FindStringSubmatch(*change.Value)
 	if parts == nil {
-		return fmt.Errorf("--add-config: want %s=[password=PASSWORD] or %[1]s=[iterations=8192,password=PASSWORD]", change.Name)
+		return nil, fmt.Errorf("--add-config: want %s=[password=PASSWORD] or %[1]s=[iterations=8192,password=PASSWORD]", change.Name)
 	}
 	iterations, _ := strconv.Atoi(cmp.Or(parts[1], "4096")) // the pattern matches only digits
 	if iterations < operate.MinIterations || iterations > operate.MaxIterations {
-		return fmt.Errorf("iterations=%d: want %d to %d", iterations, operate.MinIterations, operate.MaxIterations)
+		return nil, fmt.Errorf("iterations=%d: want %d to %d", iterations, operate.MinIterations, operate.MaxIterations)
 	}
-	return k.Cluster.SetPassword(k.Ctx, user, parts[2], operate.Credential{Mechanism: change.Name, Iterations: int32(iterations)})
+	return func() error {
+		return k.Cluster.SetPassword(k.Ctx, user, parts[2], operate.Credential{Mechanism: change.Name, Iterations: int32(iterations)})
+	}, nil
 }
 
 func (k *configsCall) alterQuotas() error {

@@ -174,16 +174,18 @@ func (r *consumerCall) partitionOption() (kgo.Opt, error) {
 	return kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.value("topic"): {int32(partition): start}}), nil
 }
 
-// commitFirstOffsets commits where the group begins in the partitions for which it has no offset, as Java's
+// commitFirstOffsets commits where the group begins in the partitions for which it has no valid offset, as Java's
 // consumer does. Otherwise the next call would skip what is written to an idle partition in the meantime.
 func (r *consumerCall) commitFirstOffsets(ctx context.Context, assigned map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	first := map[string]map[int32]kgo.EpochOffset{}
 	// After an error, the result has the partitions that are available. The consumer waits for the others.
-	found, _ := r.firstOffsets(ctx, slices.Collect(maps.Keys(assigned)))
+	topics := slices.Collect(maps.Keys(assigned))
+	found, _ := r.firstOffsets(ctx, topics)
+	starts, _ := r.Cluster.FindOffsets(ctx, operate.Position{Kind: operate.AtStart}, topics...)
 	for topic, partitions := range assigned {
 		for partition, committed := range partitions {
 			offset, isFound := found[topic][partition]
-			if !isFound || committed.EpochOffset().Offset >= 0 {
+			if !isFound || committed.EpochOffset().Offset >= max(starts[topic][partition], 0) {
 				continue
 			}
 			if first[topic] == nil {

@@ -3,6 +3,7 @@ package standincmd
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -106,10 +107,37 @@ func (g *groupsCall) resetGroup(name string) (changes []operate.OffsetChange, er
 		if err != nil {
 			return nil, err
 		}
+		if reset.Topics == nil { // --all-topics means the partitions that have an offset
+			planned = slices.DeleteFunc(planned, func(c operate.OffsetChange) bool { return c.Committed == nil })
+		}
+		if err := g.checkShift(name, reset, planned); err != nil {
+			return nil, err
+		}
 		changes = append(changes, planned...)
 	}
 	if g.has("execute") {
 		err = g.Cluster.ResetOffsets(g.Ctx, name, changes)
 	}
 	return changes, err
+}
+
+// checkShift refuses a shift that would leave out a chosen partition, as Kafka's tool does.
+func (g *groupsCall) checkShift(group string, reset operate.OffsetReset, planned []operate.OffsetChange) error {
+	if reset.Shift == 0 || reset.Topics == nil {
+		return nil
+	}
+	chosen := reset.Partitions
+	if chosen == nil {
+		detail, err := g.Cluster.Topic(g.Ctx, reset.Topics[0])
+		if err != nil {
+			return err
+		}
+		chosen = detail.Partitions.Numbers()
+	}
+	for _, p := range chosen {
+		if !slices.ContainsFunc(planned, func(c operate.OffsetChange) bool { return c.Partition == p }) {
+			return fmt.Errorf("group %s has no offset to shift in %s-%d; name the other partitions, as in --topic NAME:0,1", group, reset.Topics[0], p)
+		}
+	}
+	return nil
 }

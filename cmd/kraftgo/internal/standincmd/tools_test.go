@@ -93,6 +93,33 @@ func TestQuickStartContinues(t *testing.T) {
 	sh.Ends(t, 0, "", standIn+consume+" --group shop"+server, "meanwhile", "Processed a total of 1 messages")
 }
 
+func TestStandInsChangeOnlyWhatKafkasToolsDo(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	server := " --bootstrap-server " + sh.StartBroker(t, nil).Client()
+	reset := standIn + "kafka-consumer-groups --group g --reset-offsets --execute" + server
+	sh.Ends(t, 0, "", "topic create t --partitions 2")
+	sh.Ends(t, 0, "a\n", "produce t --partition 0")
+	sh.Ends(t, 0, "", reset+" --topic t:0 --to-earliest")
+	sh.Ends(t, 0, "", reset+" --all-topics --to-latest")
+	sh.Ends(t, 1, "", reset+" --topic t --shift-by -1", "no offset to shift in t-1")
+
+	// The consumer commits where it continues after an offset below the log's start.
+	sh.Ends(t, 0, "b\nc\n", "produce t --partition 0")
+	sh.Ends(t, 0, "", "topic trim t --until end --yes")
+	idle := sh.Start(t, strings.Fields(standIn+"kafka-console-consumer --topic t --group g"+server)...)
+	sh.WaitForOutput(t, "3 3 0 console-consumer-", strings.Fields(standIn+"kafka-consumer-groups --group g --describe"+server)...)
+	idle.Signal(t, os.Interrupt)
+	idle.WaitForExit(t, 0)
+
+	configs := standIn + "kafka-configs --entity-type users" + server
+	sh.Ends(t, 1, "", configs+" --alter --entity-name al --client c --add-config consumer_byte_rate=1", "either --entity-type or --client")
+	sh.Ends(t, 1, "", configs+" --alter --entity-name al --add-config SCRAM-SHA-256=[password=a],SCRAM-SHA-512=[iterations=1,password=a]", "iterations=1")
+	if got := sh.Must(t, "", strings.Fields(configs+" --describe")...); got != "" {
+		t.Errorf("the refused calls have left %q", got)
+	}
+}
+
 func TestWhatHasNoStandInFails(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
