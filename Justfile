@@ -269,6 +269,11 @@ bench-failover *ARGS: build
 bench-libraries *ARGS: build
     go run ./cmd/bench libraries -kraftgo bin/kraftgo {{ARGS}}
 
+# the bytes between three zones at 20 MB/s, also through a bucket and with Kafka (as root; needs ip, iptables, micromamba, Java, Maven and Python)
+[group('benchmarks')]
+bench-zones *ARGS: build
+    go run ./cmd/bench zones -kraftgo bin/kraftgo {{ARGS}}
+
 # one node of three has a slow or hung disk, little CPU, a lossy link or a blocked log, ours and Kafka's; with -harmless: what must set no node aside (as root; needs ip, Java and Maven)
 [group('benchmarks')]
 bench-sick *ARGS: build

@@ -88,7 +88,7 @@ func (h *headline) failover() (err error) {
 	b := libraryBench{outage: outage{signal: syscall.SIGKILL}, libraries: []string{"java44", "librdkafka", "franz-go"}, programs: map[string][]string{}}
 	b.script = h.script
 	for _, library := range b.libraries {
-		if b.programs[library], err = prepareLibrary(library, h.dir); err != nil {
+		if b.programs[library], err = prepareLibrary(library, "Pauses", h.dir); err != nil {
 			return err
 		}
 	}

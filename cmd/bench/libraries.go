@@ -79,7 +79,7 @@ func librariesCommand(args []string) (err error) {
 
 func (b *libraryBench) printTable() (err error) {
 	for _, library := range b.libraries {
-		if b.programs[library], err = prepareLibrary(library, b.dir); err != nil {
+		if b.programs[library], err = prepareLibrary(library, "Pauses", b.dir); err != nil {
 			return err
 		}
 	}

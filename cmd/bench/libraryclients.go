@@ -34,28 +34,34 @@ var quickSettings = map[string]string{
 // familyOf returns the name of a library without its version.
 func familyOf(library string) string { return strings.TrimRight(library, "0123456789") }
 
-// prepareLibrary installs a library, and returns the words that run its program.
-func prepareLibrary(library, dir string) ([]string, error) {
+// installClients installs those of the named programs that are missing, and returns the directory of all.
+func installClients(names ...string) (home string, _ error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	home = filepath.Join(cache, "kraftgo-clients")
+	return home, run(append([]string{"env", "KRAFTGO_CLIENTS_HOME=" + home, clientSources + "/install"}, names...)...)
+}
+
+// prepareLibrary installs a library, and returns the words that run its version of a program, Pauses or Paced.
+func prepareLibrary(library, program, dir string) ([]string, error) {
 	if quickSettings[familyOf(library)] == "" {
 		return nil, fmt.Errorf("there is no library %q; want franz-go, or a name of %s/install that begins with java or librdkafka", library, clientSources)
 	}
 	if library == "franz-go" {
 		self, err := os.Executable()
-		return []string{self, "franz-go"}, err
+		return []string{self, "franz-go-" + strings.ToLower(program)}, err
 	}
-	cache, err := os.UserCacheDir()
+	home, err := installClients(library)
 	if err != nil {
 		return nil, err
 	}
-	home := filepath.Join(cache, "kraftgo-clients")
-	if err := run("env", "KRAFTGO_CLIENTS_HOME="+home, clientSources+"/install", library); err != nil {
-		return nil, err
-	}
 	if familyOf(library) == "librdkafka" {
-		return []string{filepath.Join(home, library, "venv/bin/python"), clientSources + "/librdkafka/pauses.py"}, nil
+		return []string{filepath.Join(home, library, "venv/bin/python"), clientSources + "/librdkafka/" + strings.ToLower(program) + ".py"}, nil
 	}
 	classes, jars := filepath.Join(dir, library), filepath.Join(home, library, "jars/*")
-	return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", classes + ":" + jars, "Pauses"}, run("javac", "-d", classes, "-cp", jars, clientSources+"/java/Pauses.java")
+	return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", classes + ":" + jars, program}, run("javac", "-d", classes, "-cp", jars, clientSources+"/java/"+program+".java")
 }
 
 // startLibrary starts a program, and follows its lines.
@@ -71,19 +77,26 @@ func startLibrary(words []string, log *os.File) (r *libraryRecords, stop func() 
 	return r, p.Kill, nil
 }
 
-// franzOptions reads bootstrap.servers, and times by the names of their options.
+// franzOptions reads a few settings by their names in Java, and times by the names of their options.
 func franzOptions(pairs []string) (options []kgo.Opt, err error) {
 	for _, pair := range pairs {
 		name, value, _ := strings.Cut(pair, "=")
-		if name == "bootstrap.servers" {
+		switch {
+		case name == "bootstrap.servers":
 			options = append(options, kgo.SeedBrokers(strings.Split(value, ",")...))
+			continue
+		case name == "client.rack":
+			options = append(options, kgo.Rack(value))
+			continue
+		case pair == rackPartitioner:
+			options = append(options, kgo.RackAwarePartitioning())
 			continue
 		}
 		d, err := time.ParseDuration(value)
 		option := map[string]kgo.Opt{
 			"ProduceRequestTimeout": kgo.ProduceRequestTimeout(d), "RequestTimeoutOverhead": kgo.RequestTimeoutOverhead(d),
 			"MetadataMinAge": kgo.MetadataMinAge(d), "MetadataMaxAge": kgo.MetadataMaxAge(d), "FetchMaxWait": kgo.FetchMaxWait(d),
-			"DialTimeout": kgo.DialTimeout(d),
+			"DialTimeout": kgo.DialTimeout(d), "ProducerLinger": kgo.ProducerLinger(d),
 		}[name]
 		if err != nil || option == nil {
 			return nil, fmt.Errorf("%s: want a time for an option, as in %s", pair, quickSettings["franz-go"])

@@ -32,9 +32,10 @@ type machine struct {
 
 func (m *machine) host() string            { return fmt.Sprintf("10.78.%d.2", m.id) }
 func (m *machine) gateway() string         { return fmt.Sprintf("10.78.%d.1", m.id) }
+func (m *machine) rack() string            { return fmt.Sprint("zone", m.id) }
 func (m *machine) address(port int) string { return fmt.Sprintf("%s:%d", m.host(), port) }
 
-func newMachine(id int, logFile string) (*machine, error) {
+func newMachine(id int, logFile string, gatesSyncs bool) (*machine, error) {
 	m := &machine{id: id, calls: make(chan func()), logFile: logFile}
 	go func() {
 		runtime.LockOSThread()
@@ -45,8 +46,10 @@ func newMachine(id int, logFile string) (*machine, error) {
 	var thread int
 	err := m.inside(func() (err error) {
 		thread = unix.Gettid()
-		if m.syncs, err = newSyncGate(); err != nil {
-			return err
+		if gatesSyncs {
+			if m.syncs, err = newSyncGate(); err != nil {
+				return err
+			}
 		}
 		return unix.Unshare(unix.CLONE_NEWNET)
 	})

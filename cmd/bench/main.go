@@ -21,6 +21,8 @@
 //	bench clouddisk              how much of an emulated network disk producers get, on XFS and ext4, beside Kafka
 //	bench failover [-runs N]     stop, kill or suspend a broker while all partitions are written to, and print the longest pause
 //	bench libraries [-silent]    the same pause for producers and groups of Java, librdkafka and franz-go, at their defaults
+//	bench zones [-rows A,B]      the bytes between three zones, with follower fetching and through a bucket, beside Kafka
+//	bench zones -outages A,B     the pause of consumers whose follower is killed, suspended or removed
 //	bench sick                   make one node of three slow, and print when producers have their usual latency again
 //	bench sick -harmless         conditions under which no node may be set aside, and whether one was
 //	bench flood [-loads A,B]     careless clients against three small nodes: memory, health, and what other clients see
@@ -62,10 +64,11 @@ func main() {
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand,
 		"shares": sharesCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand,
 		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "sick": sickCommand, "flood": floodCommand,
-		"libraries": librariesCommand, "franz-go": franzCommand, "headline": headlineCommand, "perf-test": perfTestCommand, "transact": transactCommand, "clouddisk": cloudDiskCommand,
+		"libraries": librariesCommand, "franz-go-pauses": franzCommand, "headline": headlineCommand, "perf-test": perfTestCommand, "transact": transactCommand, "clouddisk": cloudDiskCommand,
+		"zones": zonesCommand, "franz-go-paced": franzPacedCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|sick|flood|footprint|idle|growth|shares|backup|tiering|schemas [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|zones|sick|flood|footprint|idle|growth|shares|backup|tiering|schemas [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

@@ -137,11 +137,7 @@ func sickCommand(args []string) error {
 		return c.measure()
 	}
 	if strings.Contains(b.programs, "kafka") {
-		home, err := kafkaHome()
-		if err != nil {
-			return err
-		}
-		if err := run("env", "PEER_HOME="+home, b.script, "get"); err != nil {
+		if err := b.fetchKafka(); err != nil {
 			return err
 		}
 	}
@@ -158,6 +154,14 @@ func sickCommand(args []string) error {
 		}
 	}
 	return errors.Join(append(errs, ctx.Err())...)
+}
+
+func (b *sickBench) fetchKafka() error {
+	home, err := kafkaHome()
+	if err != nil {
+		return err
+	}
+	return run("env", "PEER_HOME="+home, b.script, "get")
 }
 
 // runApart runs the process of a case.

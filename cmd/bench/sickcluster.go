@@ -28,6 +28,7 @@ const (
 type sickCluster struct {
 	*sickBench
 	sickCase
+	hasRacks bool // for 'bench zones': each broker has a rack, and no syncGate slows it
 	machines []*machine
 	victim   *machine
 	seeds    []string
@@ -40,7 +41,7 @@ func (c *sickCluster) start() error {
 		return err
 	}
 	for id := 1; id <= 3; id++ {
-		m, err := newMachine(id, filepath.Join(c.Logs, fmt.Sprintf("%s-%s-%s-%d.log", c.Program, c.Condition, c.Victim, id)))
+		m, err := newMachine(id, filepath.Join(c.Logs, fmt.Sprintf("%s-%s-%s-%d.log", c.Program, c.Condition, c.Victim, id)), !c.hasRacks)
 		if err != nil {
 			return err
 		}
@@ -82,6 +83,9 @@ func (c *sickCluster) startKraftgo() error {
 // startNode runs a command of kraftgo that starts a node, and waits until the node is ready.
 func (c *sickCluster) startNode(m *machine, args ...string) error {
 	args = append(args, "--data", c.dataDir(m), "--client", m.address(sickClientPort), "--internal", m.address(sickInternalPort), "--gossip", m.address(sickGossipPort))
+	if c.hasRacks {
+		args = append(args, "--rack", m.rack(), "--admin", m.address(zoneAdminPort))
+	}
 	for _, setting := range c.settings {
 		args = append(args, "--set", setting)
 	}
@@ -145,6 +149,9 @@ func (c *sickCluster) startKafka() error {
 	for _, m := range c.machines {
 		file := c.dataDir(m) + ".properties"
 		text := fmt.Appendf(nil, sickKafkaSettings, m.id, strings.Join(voters, ","), m.address(sickClientPort), m.address(sickInternalPort), c.dataDir(m))
+		if c.hasRacks {
+			text = fmt.Appendf(text, "broker.rack=%s\n%s\n", m.rack(), rackSelector)
+		}
 		if err := os.WriteFile(file, text, 0o600); err != nil {
 			return err
 		}
