@@ -73,6 +73,9 @@ func (c *topicControl) step(ctx context.Context) error {
 	c.progress.Progress = sum
 	c.mu.Unlock()
 	for i, brokers := range c.note.Assignment {
+		if !slices.ContainsFunc(brokers, func(id wire.BrokerID) bool { return m.Broker(id) != nil }) {
+			return c.fail(ctx, fmt.Sprintf("the brokers %v of partition %d have left the cluster. Begin the restore again", brokers, i))
+		}
 		if err == nil && !slices.ContainsFunc(brokers, func(id wire.BrokerID) bool { return answers[id] != nil }) {
 			err = fmt.Errorf("the brokers %v of partition %d are down. If they stay so, cancel the restore and begin it again", brokers, i)
 		}
