@@ -81,6 +81,7 @@ func TestCheckNamesEachFault(t *testing.T) {
 		"warning rack-missing: ...have none: 2...--rack...":                                                       func(o *Observations) { o.Brokers[1].Rack = "" },
 		"warning rack-shared: 1 partition...t-0...'kraftgo reassign plan --racks...":                              func(o *Observations) { o.Brokers[1].Rack = "rack1"; replicas(1, 2)(o) },
 		"note follower-fetching-off: ...RackAwareReplicaSelector...client.rack":                                   brokers("replica.selector.class", ""),
+		"warning settings-differ: ...cluster.replication.bucket.url...":                                           func(o *Observations) { o.BrokerSettings[2]["cluster.replication.bucket.url"] = "s3://b" },
 		"note shared-host: the brokers 1,2 are on one machine...":                                                 func(o *Observations) { o.Brokers[1].Host = "host1" },
 		"note even-voters: 2 nodes...":                                                                            func(o *Observations) { o.Brokers, o.Quorum.Replicas = o.Brokers[:2], o.Quorum.Replicas[:2] },
 		"warning not-well: ...'kraftgo cluster health'...":                                                        func(o *Observations) { o.Brokers[1].State = StateFenced },

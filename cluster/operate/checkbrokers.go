@@ -19,7 +19,7 @@ import (
 var equalSettings = []string{
 	"auto.create.topics.enable", "default.replication.factor", "num.partitions", minInSyncSetting, "message.max.bytes", "log.retention.ms", "log.retention.hours",
 	"log.retention.bytes", "log.segment.bytes", "log.cleanup.policy", "unclean.leader.election.enable", "offsets.retention.minutes", "socket.request.max.bytes",
-	"replica.lag.time.max.ms", "authorizer.class.name", "cluster.acls",
+	"replica.lag.time.max.ms", "authorizer.class.name", "cluster.acls", config.ReplicationBucketURL,
 }
 
 // numericValues returns the different values that a setting has on the brokers. Values that are no
