@@ -238,6 +238,13 @@ const LevelOfOverlappingWrites int16 = 6
 // LevelOfBucketReplication is the lowest level at which every broker can replicate through a bucket.
 const LevelOfBucketReplication int16 = 6
 
+// LevelOfDefaultTiering is the lowest level at which a topic can have [TieredByDefaultKey].
+const LevelOfDefaultTiering int16 = 6
+
+// TieredByDefaultKey is among the stored settings of a topic whose remote.storage.enable=true was added
+// by the cluster. So it is deleted, backed up and restored with them. Clients neither see nor set it.
+const TieredByDefaultKey = "kraftgo.tiered.by.default"
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -275,6 +282,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Name == "cluster.slow.aside.enable" {
 		return LevelOfVitals
+	}
+	if c.Name == TieredByDefaultKey {
+		return LevelOfDefaultTiering
 	}
 	if c.Name == "replication.bucket.enable" {
 		return LevelOfBucketReplication

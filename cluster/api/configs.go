@@ -372,7 +372,9 @@ var incrementalAlterConfigsHandler = handle(message.KeyIncrementalAlterConfigs, 
 			if control.IsNoteRepair(resource, ops) {
 				return b.repairNote(r, image, ops[0])
 			}
-			return control.IncrementalAlterConfigs(image, resource, ops, b.Settings.CurrentValueFunc(image))
+			records, refusal := control.IncrementalAlterConfigs(image, resource, ops, b.Settings.CurrentValueFunc(image))
+			setsTiering := slices.ContainsFunc(ops, func(a control.Alteration) bool { return a.Name == config.RemoteStorageEnable && a.Op == control.OpSet })
+			return b.Settings.KeepTiering(image, resource, records, setsTiering), refusal
 		}}
 	}
 	return b.alterAll(r, m.ValidateOnly, list, func() message.Response {
@@ -400,7 +402,9 @@ var alterConfigsHandler = handle(message.KeyAlterConfigs, func(b *Broker, r *lis
 			settings = append(settings, control.Setting{Name: c.Name, Value: c.Value})
 		}
 		list[i] = resourceAlteration{resource: resource, denial: b.denialOfConfigs(r, auth.AlterConfigs, resource), plan: func(image *metadata.Image) ([]metadata.Record, *control.Refusal) {
-			return control.ReplaceConfigs(image, resource, b.Settings.KeepTiering(image, resource, settings))
+			records, refusal := control.ReplaceConfigs(image, resource, settings)
+			setsTiering := slices.ContainsFunc(settings, func(s control.Setting) bool { return s.Name == config.RemoteStorageEnable })
+			return b.Settings.KeepTiering(image, resource, records, setsTiering), refusal
 		}}
 	}
 	return b.alterAll(r, m.ValidateOnly, list, func() message.Response {

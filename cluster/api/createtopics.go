@@ -110,7 +110,7 @@ func (b *Broker) topicResponse(image *metadata.Image, result control.TopicResult
 		// default. The first of these values is in force, and overrides the others.
 		v := b.Settings.TopicValues(image, "", k)[0]
 		if text, ok := result.Configs[k.Name]; ok {
-			v = control.Value{Value: text, Source: control.SourceTopic}
+			v = control.Value{Value: text, Source: control.SourceOfOverride(result.Configs, k.Name)}
 		}
 		t.Configs = append(t.Configs, message.CreateTopicsResponseConfig{
 			Name: k.Name, Value: valueText(k, v), ConfigSource: int8(v.Source), IsSensitive: k.Sensitive(),

@@ -181,6 +181,12 @@ func (s *Service) beginRestore(ctx context.Context, q *backupstatus.Request, by 
 	if err != nil {
 		return nil, err
 	}
+	if _, ok := q.Settings[metadata.TieredByDefaultKey]; ok {
+		return nil, fmt.Errorf("there is no topic setting %s", metadata.TieredByDefaultKey)
+	}
+	if _, ok := q.Settings[config.RemoteStorageEnable]; ok {
+		delete(r.Settings, metadata.TieredByDefaultKey)
+	}
 	maps.Copy(r.Settings, q.Settings)
 	maps.DeleteFunc(r.Changed, func(name, _ string) bool { _, ok := q.Settings[name]; return ok })
 	if err := s.changeMetadata(ctx, func(m *metadata.Image) ([]metadata.Record, error) { return r.begin(s.Settings, m) }); err != nil {

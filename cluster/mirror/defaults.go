@@ -37,7 +37,9 @@ func inheritedOverrides(theirs sourceSettings, overrides map[string]string) map[
 }
 
 func overridesOf(m *metadata.Image, topic string) map[string]string {
-	return m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic})
+	overrides := maps.Clone(m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic}))
+	delete(overrides, metadata.TieredByDefaultKey)
+	return overrides
 }
 
 // rememberDefaults records the inherited overrides of topics that have got the settings of their sources.

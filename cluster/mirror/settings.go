@@ -215,7 +215,7 @@ func (w *steward) followSettings(ctx context.Context, d *definition, src *source
 			values, omitted := w.service.settingsFor(m, d, name, theirs, d.FollowDeletes)
 			f.notCarried = append(f.notCarried, omitted...)
 			resource := metadata.Resource{Type: metadata.ResourceTopic, Name: name}
-			if there, _, _ := found.of(name, t.sourceID()); maps.Equal(values, m.Config(resource)) || found != nil && there == nil {
+			if there, _, _ := found.of(name, t.sourceID()); maps.Equal(values, overridesOf(m, name)) || found != nil && there == nil {
 				continue
 			}
 			var list []control.Setting

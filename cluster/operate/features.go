@@ -189,6 +189,7 @@ var beginsAtLevel = map[int16][]string{
 		"elections that keep trimmed records deleted when a node returns from a stale snapshot",
 		"planned leader changes that lose no record with acks=1",
 		"overlapping writes of the write-ahead log, which shorten the wait on network disks",
+		"tiering by default that Terraform and similar tools do not see as an override",
 	},
 }
 

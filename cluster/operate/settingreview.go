@@ -36,6 +36,9 @@ func (c *Client) SettingWarnings(ctx context.Context, kind kmsg.ConfigResourceTy
 	scope, hasScope := settingScopes[kind]
 	for i, change := range changes {
 		k := config.Lookup(scope, change.Name)
+		if change.Name == config.RemoteStorageEnable && change.Value == nil && isKraftgo() {
+			warnings = append(warnings, "a topic stays tiered if "+config.TierNewTopics+" is on or has tiered it; only "+change.Name+"=false ends that")
+		}
 		if !hasScope || k == nil || change.Value == nil || k.Check(*change.Value) != nil {
 			continue
 		}

@@ -84,6 +84,9 @@ func (c *Client) Settings(ctx context.Context, r Resource, names ...string) ([]S
 	}
 	out := []Setting{}
 	for _, s := range answer.Configs {
+		if config.TurnsTieringOn(s.Name, s.Value) {
+			s.Source = kmsg.ConfigSourceDynamicTopicConfig // lists leave defaults out
+		}
 		out = append(out, Setting{Name: s.Name, Value: s.Value, Source: cmp.Or(settingSources[s.Source], "unknown"), Secret: s.IsSensitive, IsReadOnly: s.ReadOnly})
 	}
 	slices.SortFunc(out, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })

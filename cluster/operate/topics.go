@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // Topic returns what a broker knows about a topic. It is an error if the topic does not exist. The
@@ -106,7 +108,7 @@ func (c *Client) DescribeTopics(ctx context.Context, names ...string) ([]TopicDe
 	return out, nil
 }
 
-func newTopicDescription(from kadm.TopicDetail, config kadm.ResourceConfig) TopicDescription {
+func newTopicDescription(from kadm.TopicDetail, described kadm.ResourceConfig) TopicDescription {
 	out := TopicDescription{
 		Topic: from.Topic, ID: base64.RawURLEncoding.EncodeToString(from.ID[:]), Internal: from.IsInternal,
 		Configs: map[string]string{}, Partitions: []PartitionDescription{},
@@ -118,8 +120,8 @@ func newTopicDescription(from kadm.TopicDetail, config kadm.ResourceConfig) Topi
 			Eligible: []int32{}, LastKnown: []int32{},
 		})
 	}
-	for _, entry := range config.Configs {
-		if entry.Source == kmsg.ConfigSourceDynamicTopicConfig {
+	for _, entry := range described.Configs {
+		if entry.Source == kmsg.ConfigSourceDynamicTopicConfig || config.TurnsTieringOn(entry.Key, entry.Value) {
 			out.Configs[entry.Key] = entry.MaybeValue()
 		}
 	}

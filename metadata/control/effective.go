@@ -72,8 +72,9 @@ func (s Settings) BrokerValues(m *metadata.Image, k *config.Key) []Value {
 // values are in the units of their own settings. The result is never empty.
 func (s Settings) TopicValues(m *metadata.Image, topic string, k *config.Key) []Value {
 	var out []Value
-	if v, ok := m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic})[k.Name]; ok {
-		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceTopic})
+	stored := m.Config(topicResource(topic))
+	if v, ok := stored[k.Name]; ok {
+		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceOfOverride(stored, k.Name)})
 	}
 	isOwn := len(out) > 0
 	for _, synonym := range k.Synonyms {

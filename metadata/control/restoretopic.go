@@ -66,7 +66,9 @@ func PlaceRestoredTopic(m *metadata.Image, s Settings, t *RestoredTopic, partiti
 	brokers := brokersFor(m, condition.NewReplicas, condition.LastResort)
 	q := NewTopic{Name: t.Name, ID: t.ID, Partitions: int32(partitions), Replicas: t.Replicas, Seed: seed, AllowFewerReplicas: true}
 	for name, value := range t.Settings {
-		q.Configs = append(q.Configs, Setting{name, &value})
+		if name != metadata.TieredByDefaultKey {
+			q.Configs = append(q.Configs, Setting{name, &value})
+		}
 	}
 	records, refusal := createTopic(m, TopicRules{MaxPartitions: partitions, Settings: s}, q, brokers, newCollisions(m), &TopicResult{})
 	t.Assignment = nil

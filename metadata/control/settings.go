@@ -68,6 +68,9 @@ func IncrementalAlterConfigs(m *metadata.Image, r metadata.Resource, ops []Alter
 				return nil, refusal
 			}
 		}
+		if op.Name == metadata.TieredByDefaultKey {
+			continue // a deletion, which has no effect for any unknown name
+		}
 		old, had := m.Config(r)[op.Name]
 		if value == nil && had || value != nil && (!had || old != *value) {
 			records = append(records, &metadata.ConfigRecord{Resource: r, Name: op.Name, Value: value})
@@ -153,7 +156,7 @@ func ReplaceConfigs(m *metadata.Image, r metadata.Resource, settings []Setting) 
 	}
 	var gone []string
 	for name := range old {
-		if !named[name] && !isProtection(r, name) {
+		if !named[name] && !isProtection(r, name) && name != metadata.TieredByDefaultKey {
 			gone = append(gone, name)
 		}
 	}

@@ -89,32 +89,6 @@ func (s Settings) checkTiering(m *metadata.Image, topic string, own map[string]s
 	return nil
 }
 
-// withTiering checks the sorted settings of a new topic, and adds remote.storage.enable if all new topics are tiered.
-func (s Settings) withTiering(m *metadata.Image, topic string, settings []Setting) ([]Setting, *Refusal) {
-	own := map[string]string{}
-	for _, c := range settings {
-		own[c.Name] = *c.Value
-	}
-	if _, isSet := own[config.RemoteStorageEnable]; isSet || !s.Bool(m, config.TierNewTopics) {
-		return settings, s.checkTiering(m, topic, own)
-	}
-	if own[config.RemoteStorageEnable] = "true"; s.checkTiering(m, topic, own) == nil {
-		settings = append(settings, Setting{config.RemoteStorageEnable, new("true")})
-		slices.SortFunc(settings, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
-	}
-	return settings, nil
-}
-
-// KeepTiering completes the settings that replace all of a resource. While new topics are tiered, a
-// client that never asked for tiering does not know of that setting, and does not mean to remove it.
-func (s Settings) KeepTiering(m *metadata.Image, r metadata.Resource, settings []Setting) []Setting {
-	isNamed := slices.ContainsFunc(settings, func(c Setting) bool { return c.Name == config.RemoteStorageEnable })
-	if isNamed || r.Type != metadata.ResourceTopic || !IsTiered(m, r.Name) || !s.Bool(m, config.TierNewTopics) {
-		return settings
-	}
-	return append(slices.Clip(settings), Setting{config.RemoteStorageEnable, new("true")})
-}
-
 // forgetCopiedTiering removes the settings for tiered storage that mirrors have copied while they had no effect.
 func forgetCopiedTiering(m *metadata.Image) (records []metadata.Record) {
 	for _, topic := range m.ConfigResources(metadata.ResourceMirroredTopic) {

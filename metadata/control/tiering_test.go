@@ -26,23 +26,47 @@ func TestTieringSettingsThatAMirrorHasCopiedAreForgotten(t *testing.T) {
 	}
 }
 
-func TestReplacedSettingsKeepTheTieringThatTheClusterHasAdded(t *testing.T) {
-	other := Setting{"retention.ms", new("1")}
+func TestOnlyAValueEndsTheTieringThatTheClusterHasAdded(t *testing.T) {
+	const remove = ""
 	for _, c := range []struct {
-		newTopics, isTiered string
-		given               Setting
-		wantAdded           bool
+		level      int16
+		newTopics  string
+		isMarked   bool
+		request    string
+		want       string
+		wantSource Source
 	}{
-		{"true", "true", other, true},
-		{"true", "true", Setting{config.RemoteStorageEnable, new("false")}, false},
-		{"true", "false", other, false},
-		{"false", "true", other, false}, // it is refused, as in Kafka
+		{6, "true", true, remove, "true", SourceDefault},
+		{6, "false", true, remove, "true", SourceDefault},
+		{6, "true", false, remove, "true", SourceDefault}, // a topic from before the upgrade
+		{5, "true", false, remove, "true", SourceTopic},
+		{6, "false", false, remove, "false", SourceDefault}, // CheckTiering decides, as in Kafka
+		{6, "true", true, "true", "true", SourceTopic},
+		{6, "true", true, "false", "false", SourceTopic},
 	} {
-		state := newStateWithTopic(t, 1, &metadata.PartitionRecord{Replicas: ids(1), ISR: ids(1), Leader: 1},
-			&metadata.ConfigRecord{Resource: allBrokers, Name: config.TierNewTopics, Value: &c.newTopics},
-			&metadata.ConfigRecord{Resource: topicResource("t"), Name: config.RemoteStorageEnable, Value: &c.isTiered})
-		if got := (Settings{}).KeepTiering(state.image(), topicResource("t"), []Setting{c.given}); (len(got) == 2) != c.wantAdded {
-			t.Errorf("%+v: the settings are %v", c, got)
+		for _, isIncremental := range []bool{false, true} {
+			r := topicResource("t")
+			state := newStateWithTopic(t, 1, &metadata.PartitionRecord{Replicas: ids(1), ISR: ids(1), Leader: 1},
+				&metadata.Feature{Name: metadata.VersionFeature, Level: c.level},
+				&metadata.ConfigRecord{Resource: allBrokers, Name: config.TierNewTopics, Value: &c.newTopics},
+				&metadata.ConfigRecord{Resource: r, Name: config.RemoteStorageEnable, Value: new("true")})
+			if c.isMarked {
+				state.commit(&metadata.ConfigRecord{Resource: r, Name: metadata.TieredByDefaultKey, Value: new("true")})
+			}
+			op, settings := OpSet, []Setting{{config.RemoteStorageEnable, &c.request}}
+			if c.request == remove {
+				op, settings = OpDelete, nil
+			}
+			records, refusal := ReplaceConfigs(state.image(), r, settings)
+			if isIncremental {
+				ops := []Alteration{{config.RemoteStorageEnable, op, &c.request}, {metadata.TieredByDefaultKey, OpDelete, nil}}
+				records, refusal = IncrementalAlterConfigs(state.image(), r, ops, nil)
+			}
+			state.commit(Settings{}.KeepTiering(state.image(), r, records, op == OpSet)...)
+			got := Settings{}.TopicValues(state.image(), "t", config.Lookup(config.Topic, config.RemoteStorageEnable))[0]
+			if refusal != nil || got.Value != c.want || got.Source != c.wantSource {
+				t.Errorf("%+v, incremental %t: the value is %+v; refusal %v", c, isIncremental, got, refusal)
+			}
 		}
 	}
 }

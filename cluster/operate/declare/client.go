@@ -118,6 +118,7 @@ type reported struct {
 	value    string
 	isHidden bool // the broker does not report the value
 	isOwn    bool // it is set on the topic or group itself
+	isAdded  bool // the cluster has set it there, and would not remove it
 	synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 }
 
@@ -157,6 +158,9 @@ func describe(ctx context.Context, to kmsg.Requestor, scope config.Scope, querie
 				one := reported{
 					isHidden: s.Value == nil, synonyms: s.ConfigSynonyms,
 					isOwn: s.Source == kmsg.ConfigSourceDynamicTopicConfig || s.Source == kmsg.ConfigSourceGroupConfig,
+				}
+				if !one.isOwn && config.TurnsTieringOn(s.Name, s.Value) {
+					one.isOwn, one.isAdded = true, true
 				}
 				if s.Value != nil {
 					one.value, _ = canonicalValue(scope, s.Name, *s.Value) // a value of another type stays as it is

@@ -60,7 +60,7 @@ func (p *planner) compareSettings(c *Change, want []setting, have described) *Ch
 		case s.isUnset && !isKnown && config.Lookup(scopeOf(c), s.name) == nil:
 			p.refuseUnknownSetting(scopeOf(c), s)
 			continue
-		case s.isUnset && !now.isOwn, !s.isUnset && now.isOwn && !now.isHidden && now.value == s.value:
+		case s.isUnset && (!now.isOwn || now.isAdded), !s.isUnset && now.isOwn && !now.isHidden && now.value == s.value:
 			continue
 		case s.isUnset:
 			to = "default"
