@@ -252,7 +252,7 @@ func (b *Broker) describeBroker(image *metadata.Image, name string, wanted func(
 		return nil, &control.Refusal{Code: wire.ErrInvalidRequest, Message: "Unexpected broker id, expected " + strconv.Itoa(int(b.ID)) + " or empty string, but received " + name}
 	}
 	for _, k := range config.All(config.Broker) {
-		values := b.Settings.BrokerValues(image, k)
+		values := b.Settings.ReportedValues(image, k)
 		isReadOnly := k.Dynamic == config.ReadOnly || k.WasReadOnly && image.Level() < metadata.LevelOfRunningSettings
 		if wanted(k.Name) && (!k.Internal || values[0].Source != control.SourceDefault) {
 			out = append(out, describedConfig(k, values, isReadOnly, synonyms, docs))

@@ -185,6 +185,7 @@ func (c *Client) describeBroker(ctx context.Context, id int32, names []string) (
 func (c *Client) describeBrokerFully(ctx context.Context, id int32, names []string) (r kmsg.DescribeConfigsResponseResource, err error) {
 	request, resource := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), names
+	request.IncludeSynonyms = true // for valuesOf
 	request.Resources = append(request.Resources, resource)
 	response, err := requestTo[*kmsg.DescribeConfigsResponse](ctx, c, id, request)
 	if err != nil || len(response.Resources) == 0 {
@@ -200,6 +201,9 @@ func valuesOf(r kmsg.DescribeConfigsResponseResource) map[string]string {
 	for _, s := range r.Configs {
 		if s.Value != nil && !s.IsSensitive {
 			out[s.Name] = *s.Value
+		}
+		if target := targetReplicasOf(s); target != "" {
+			out[s.Name] = target
 		}
 	}
 	return out

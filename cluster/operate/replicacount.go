@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -52,4 +53,21 @@ func (c *Client) chosenMinInSync(ctx context.Context, topic string) int {
 		}
 	}
 	return 0
+}
+
+// targetReplicasOf returns the real default.replication.factor of a broker that reports 1 since it is alone, or else "".
+func targetReplicasOf(s kmsg.DescribeConfigsResponseResourceConfig) string {
+	for _, synonym := range s.ConfigSynonyms {
+		if synonym.Name == control.TargetReplicasSynonym && synonym.Value != nil {
+			return *synonym.Value
+		}
+	}
+	return ""
+}
+
+// GrowsDefaultTopics reports whether a topic that names no number of replicas grows to three as brokers join.
+// It asks the given broker.
+func (c *Client) GrowsDefaultTopics(ctx context.Context, broker int32) bool {
+	r, err := c.describeBrokerFully(ctx, broker, []string{control.ReplicasSetting})
+	return err == nil && valuesOf(r)[control.ReplicasSetting] == "3" && r.Configs[0].Source == kmsg.ConfigSourceDefaultConfig
 }

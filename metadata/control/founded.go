@@ -40,6 +40,25 @@ func Founded(m *metadata.Image, name string) (value string, ok bool) {
 // ReplicasSetting is the setting for the number of replicas of a topic that names none.
 const ReplicasSetting = "default.replication.factor"
 
+// TargetReplicasSynonym is the synonym of [ReplicasSetting] with the number to which default topics grow. Only a
+// broker that reports a lower number has it.
+const TargetReplicasSynonym = "kraftgo.target.replication.factor"
+
+// ReportedValues is [Settings.BrokerValues] for clients. Programs create topics with the default number of replicas
+// that they have read, so the only broker of a cluster reports 1 unless an operator has set the number.
+func (s Settings) ReportedValues(m *metadata.Image, k *config.Key) []Value {
+	values := s.BrokerValues(m, k)
+	if k.Name != ReplicasSetting || values[0].Source != SourceDefault || values[0].Value == "1" {
+		return values
+	}
+	registered := 0
+	m.Brokers(func(*metadata.BrokerInfo) bool { registered++; return true })
+	if registered != 1 {
+		return values
+	}
+	return []Value{{Name: k.Name, Value: "1", Source: SourceDefault}, {Name: TargetReplicasSynonym, Value: values[0].Value, Source: SourceDefault}}
+}
+
 // FoundedDefaults returns the records with the defaults of a new cluster that differ from those of
 // Kafka, and of clusters that earlier releases have founded.
 func FoundedDefaults() []metadata.Record {

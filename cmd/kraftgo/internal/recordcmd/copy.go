@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -23,7 +22,6 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
-	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -245,9 +243,7 @@ func growingReplicas(s *connection.Session) (count int, ok bool) {
 	if err != nil || len(usable) >= 3 || alive < 0 {
 		return 0, false
 	}
-	broker := operate.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: fmt.Sprint(usable[alive].ID)}
-	settings, err := s.Cluster.Settings(s.Ctx, broker, "default.replication.factor")
-	return len(usable), err == nil && settings[0].Source == "default" && output.ValueText(settings[0]) == "3"
+	return len(usable), s.Cluster.GrowsDefaultTopics(s.Ctx, usable[alive].ID)
 }
 
 // add implements [recordSink].
