@@ -16,7 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
-	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // allValues turns on every object of the chart.
@@ -165,7 +165,7 @@ func TestChartRendersObjectsThatFit(t *testing.T) {
 		for _, a := range nodeArguments(objects) {
 			if pair, ok := strings.CutPrefix(a, "--set="); ok {
 				name, value, _ := strings.Cut(pair, "=")
-				settings[name], _ = syntax.WithoutUnit(name, value)
+				settings[name], _ = config.WithoutUnit(name, value)
 			}
 		}
 		if notes, err := cluster.CheckSettings(settings); err != nil || len(notes) > 0 {

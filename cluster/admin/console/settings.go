@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // This file shows the settings of topics, brokers and groups, and changes those of brokers and groups one at a time.
@@ -100,7 +100,7 @@ func planSetting(ctx context.Context, v *visit, form url.Values) (*change, error
 	wanted, now, after := operate.SettingChange{Name: s.Name}, unknown, cell{Text: "removed", Tone: "muted"}
 	c.Command = v.command("config unset", append(words, s.Name))
 	if typed := strings.TrimSpace(form.Get("value")); typed != "" {
-		value, err := syntax.WithoutUnit(s.Name, typed)
+		value, err := config.WithoutUnit(s.Name, typed)
 		if err != nil {
 			return nil, err
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
@@ -37,7 +38,7 @@ func parseSettings(text string) (map[string]*string, error) {
 	pairs, err := parsePairs("settings", text)
 	out := map[string]*string{}
 	for _, pair := range pairs {
-		value, unitErr := syntax.WithoutUnit(pair[0], pair[1])
+		value, unitErr := config.WithoutUnit(pair[0], pair[1])
 		if out[pair[0]] != nil {
 			unitErr = fmt.Errorf("settings: %s is there twice; remove one line", pair[0])
 		}

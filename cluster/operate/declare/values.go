@@ -53,7 +53,7 @@ func canonicalValue(scope config.Scope, name, value string) (string, error) {
 	want := "a whole number"
 	switch key.Type {
 	case config.Int, config.Short, config.Long:
-		number, err := syntax.WithoutUnit(name, value)
+		number, err := config.WithoutUnit(name, value)
 		if err != nil {
 			return value, err
 		}
@@ -91,7 +91,7 @@ func parseQuota(k syntax.QuotaKind, text string) (float64, error) {
 	if !strings.HasSuffix(k.Key, "_byte_rate") {
 		return k.Parse(text)
 	}
-	number, err := syntax.WithoutUnit("bytes", text)
+	number, err := config.WithoutUnit("bytes", text)
 	if err == nil && wholeNumber.MatchString(number) {
 		// A broker stores a float64, so its largest rate is above that of an int64.
 		if n, err := strconv.ParseFloat(strings.ReplaceAll(number, "_", ""), 64); err == nil && n > 0 && n == math.Trunc(n) {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 func TestSettingsTakeUnits(t *testing.T) {
@@ -18,7 +18,7 @@ func TestSettingsTakeUnits(t *testing.T) {
 		"retention.ms=6M": refused, "retention.ms=1GB": refused, "retention.bytes=7d": refused, "log.retention.hours=30m": refused, "retention.ms=1y": refused,
 	} {
 		name, value, _ := strings.Cut(given, "=")
-		if got, err := syntax.WithoutUnit(name, value); err == nil && got != want || (err != nil) != (want == refused) {
+		if got, err := config.WithoutUnit(name, value); err == nil && got != want || (err != nil) != (want == refused) {
 			t.Errorf("%s gives %q, %v; want %s", given, got, err, want)
 		}
 	}
@@ -27,7 +27,7 @@ func TestSettingsTakeUnits(t *testing.T) {
 func FuzzWithoutUnit(f *testing.F) {
 	f.Add("1h 30.5m")
 	f.Fuzz(func(t *testing.T, value string) {
-		if got, err := syntax.WithoutUnit("retention.ms", value); err == nil && got != value && strings.Trim(got, "0123456789") != "" {
+		if got, err := config.WithoutUnit("retention.ms", value); err == nil && got != value && strings.Trim(got, "0123456789") != "" {
 			t.Errorf("%q gives %q, want the value itself or a number", value, got)
 		}
 	})

@@ -11,10 +11,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 const resourceSyntax = "topic NAME, group NAME, broker ID, or brokers (all of them)"
@@ -109,7 +109,7 @@ func configSet(c *cli.Context) error {
 		if !ok || name == "" {
 			return fmt.Errorf("%q: want SETTING=VALUE", word)
 		}
-		if value, err = syntax.WithoutUnit(name, value); err != nil {
+		if value, err = config.WithoutUnit(name, value); err != nil {
 			return err
 		}
 		changes = append(changes, operate.SettingChange{Name: name, Value: &value})

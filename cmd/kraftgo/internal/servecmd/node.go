@@ -21,7 +21,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
-	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/bucketcmd"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
@@ -103,7 +102,7 @@ func finishSettings(c *cli.Context, written map[string]string) (map[string]strin
 		return nil, err
 	}
 	for name, value := range out {
-		if out[name], err = syntax.WithoutUnit(name, value); err != nil {
+		if out[name], err = config.WithoutUnit(name, value); err != nil {
 			return nil, err
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kubernetes"
-	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -88,7 +87,7 @@ func checkNodeSettings(pairs []cmdline.Pair, isSecure bool) (err error) {
 	settings := map[string]string{}
 	for _, p := range pairs {
 		if !strings.Contains(p.Value, "${") {
-			if settings[p.Key], err = syntax.WithoutUnit(p.Key, p.Value); err != nil {
+			if settings[p.Key], err = config.WithoutUnit(p.Key, p.Value); err != nil {
 				return err
 			}
 		}
