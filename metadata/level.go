@@ -245,6 +245,9 @@ const LevelOfDefaultTiering int16 = 6
 // by the cluster. So it is deleted, backed up and restored with them. Clients neither see nor set it.
 const TieredByDefaultKey = "kraftgo.tiered.by.default"
 
+// LevelOfTopicPolicies is the lowest level at which every controller enforces the settings cluster.topic.policy.*.
+const LevelOfTopicPolicies int16 = 6
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -285,6 +288,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Name == TieredByDefaultKey {
 		return LevelOfDefaultTiering
+	}
+	if strings.HasPrefix(c.Name, "cluster.topic.policy.") {
+		return LevelOfTopicPolicies
 	}
 	if c.Name == "replication.bucket.enable" {
 		return LevelOfBucketReplication

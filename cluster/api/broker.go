@@ -366,6 +366,7 @@ func (b *Broker) topicDefaults(m *metadata.Image) control.TopicRules {
 		AllowFewerReplicas: !t.IsReplicationFactorSet,
 		MaxPartitions:      maxPartitionsPerRequest,
 		Settings:           b.Settings,
+		Policy:             b.Settings.Policy(m),
 	}
 }
 

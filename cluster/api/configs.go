@@ -124,6 +124,11 @@ func (b *Broker) describeResource(r *listen.Request, image *metadata.Image, q me
 				out = append(out, describedConfig(k, b.Settings.TopicValues(image, q.ResourceName, k), false, synonyms, docs))
 			}
 		}
+		if slices.Contains(q.ConfigurationKeys, config.DeletionRefusal) {
+			if refusal := b.Settings.Policy(image).CheckDeletion(q.ResourceName); refusal != nil {
+				out = append(out, reportedValue(config.DeletionRefusal, refusal.Message))
+			}
+		}
 		return out, nil
 	case metadata.ResourceBroker:
 		out, refusal := b.describeBroker(image, q.ResourceName, wanted, synonyms, docs)
@@ -158,15 +163,18 @@ func isDescribed(k *config.Key, own map[string]string) bool {
 	return isSet || !k.Internal
 }
 
+// reportedValue describes a value that clients request like a setting, and cannot set.
+func reportedValue(name, value string) message.DescribeConfigsResponseConfig {
+	return message.DescribeConfigsResponseConfig{
+		Name: name, Value: &value, ReadOnly: true, IsDefault: true, ConfigSource: int8(control.SourceDefault), ConfigType: int8(config.String),
+	}
+}
+
 // describeSelf returns values of this broker for which Kafka's protocol has no request, such as its
 // version. Clients request these values by name, as they request settings, but operators cannot set
 // them.
 func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.DescribeConfigsResponseConfig) {
-	add := func(name, value string) {
-		out = append(out, message.DescribeConfigsResponseConfig{
-			Name: name, Value: &value, ReadOnly: true, IsDefault: true, ConfigSource: int8(control.SourceDefault), ConfigType: int8(config.String),
-		})
-	}
+	add := func(name, value string) { out = append(out, reportedValue(name, value)) }
 	if slices.Contains(names, BuildSetting) {
 		add(BuildSetting, b.Build)
 	}
@@ -175,6 +183,10 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 	}
 	if slices.Contains(names, config.ProtectionLost) && b.HasLostProtection != nil {
 		add(config.ProtectionLost, strconv.FormatBool(b.HasLostProtection()))
+	}
+	if slices.Contains(names, config.PolicyWarning) {
+		image := b.Controller.Image()
+		add(config.PolicyWarning, control.PolicyWarning(image, b.topicDefaults(image), b.settingsIn(image).Topics.AutoCreate))
 	}
 	if slices.Contains(names, config.AvoidableDeny) {
 		add(config.AvoidableDeny, strconv.FormatBool(b.hasAvoidableDeny()))
@@ -334,6 +346,8 @@ func (b *Broker) alterAll(r *listen.Request, validateOnly bool, list []resourceA
 			} else if a.refusal = b.Settings.CheckGroupLimits(image, a.resource, records); a.refusal != nil {
 				continue
 			} else if a.refusal = b.Settings.CheckTiering(image, a.resource, records); a.refusal != nil {
+				continue
+			} else if a.refusal = b.Settings.Policy(image).CheckConfigs(a.resource, records); a.refusal != nil {
 				continue
 			} else if records, a.refusal = b.guardDeadLetters(r, image, a.resource, records); a.refusal == nil {
 				all = append(all, records...)

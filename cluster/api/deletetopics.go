@@ -54,7 +54,9 @@ var deleteTopicsHandler = handle(message.KeyDeleteTopics, func(b *Broker, r *lis
 			}
 			seen[t.ID] = i
 			a.Name, a.TopicID = &t.Name, t.ID
-			if refusal := quota.admit(len(t.Partitions)); refusal != nil {
+			if refusal := b.Settings.Policy(image).CheckDeletion(t.Name); refusal != nil {
+				refuse(i, refusal.Code, refusal.Message)
+			} else if refusal := quota.admit(len(t.Partitions)); refusal != nil {
 				refuse(i, refusal.Code, refusal.Message)
 			}
 		}

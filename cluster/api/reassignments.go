@@ -38,7 +38,11 @@ var alterReassignmentsHandler = handle(message.KeyAlterPartitionReassignments, f
 		allowsUnclean := func(topic string) bool {
 			return b.Settings.TopicText(image, topic, "unclean.leader.election.enable") == "true"
 		}
-		records, refusals = control.Reassign(image, list, !m.AllowReplicationFactorChange, allowsUnclean)
+		policy := b.Settings.Policy(image)
+		if m.IsRepair {
+			policy = control.Policy{} // the client may alter the cluster, so it could also grant itself the permission to end the policy
+		}
+		records, refusals = control.Reassign(image, policy, list, !m.AllowReplicationFactorChange, allowsUnclean)
 		return append(records, control.NoteReassignments(image, list, refusals, m.IsPlanned)...)
 	}, func(failure *control.Refusal) message.Response { return reassignmentResponse(m, failure, refusals) })
 })

@@ -174,7 +174,7 @@ func (r *copyRun) execute(ctx context.Context) error {
 // progress on to report, unless that is nil.
 func (r *copyRun) assign(ctx context.Context, replicas []int32, report func(Event)) error {
 	elsewhere := false
-	err := r.client.MoveReplicas(ctx, []Assignment{{r.at.Topic, r.at.Partition, replicas}}, MoveOptions{Wait: true}, func(e Event) {
+	err := r.client.MoveReplicas(ctx, []Assignment{{r.at.Topic, r.at.Partition, replicas}}, MoveOptions{Wait: true, isRepair: true}, func(e Event) {
 		switch e := e.(type) {
 		case MoveProgress:
 			if report != nil {

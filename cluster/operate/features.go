@@ -190,6 +190,7 @@ var beginsAtLevel = map[int16][]string{
 		"planned leader changes that lose no record with acks=1",
 		"overlapping writes of the write-ahead log, which shorten the wait on network disks",
 		"tiering by default that Terraform and similar tools do not see as an override",
+		"topic policies",
 	},
 }
 

@@ -33,11 +33,13 @@ const (
 // groups, a DENY for a group does not hold.
 var comparedProperties = append(slices.Clone(config.Protectives),
 	config.Protective{Names: []string{config.GroupsClaim}}, config.Protective{Names: []string{config.GroupsDelimiter}},
-	config.Protective{Names: []string{config.RequiredClaims}})
+	config.Protective{Names: []string{config.RequiredClaims}},
+	config.Protective{Names: []string{config.PolicyMinReplicas}}, config.Protective{Names: []string{config.PolicyMaxPartitions}},
+	config.Protective{Names: []string{config.PolicyConfigs}}, config.Protective{Names: []string{config.PolicyProtected}})
 
 // protectiveNames returns the names of the settings in [Survey.ProtectiveSettings].
 func protectiveNames() []string {
-	names := []string{config.ProtectionLost, config.AvoidableDeny, config.OmittedKeptByCluster, config.OmittedKeptByNode}
+	names := []string{config.ProtectionLost, config.AvoidableDeny, config.OmittedKeptByCluster, config.OmittedKeptByNode, config.PolicyWarning}
 	for _, p := range comparedProperties {
 		names = append(names, p.Names...)
 	}
@@ -64,6 +66,7 @@ func valuesInForce(r kmsg.DescribeConfigsResponseResource) map[string]string {
 
 // assessSettings adds what follows from the protective settings of the brokers.
 func (h *Health) assessSettings(s *Survey) {
+	h.assessPolicy(s)
 	ids := slices.Sorted(maps.Keys(s.ProtectiveSettings))
 	reporting := func(name string) []int32 {
 		return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return s.ProtectiveSettings[id][name] != "true" })

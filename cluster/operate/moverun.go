@@ -14,10 +14,10 @@ import (
 
 // moveRun carries out a list of moves, some at a time, and waits for them.
 type moveRun struct {
-	client    *Client
-	atATime   int
-	isPlanned bool
-	report    func(Event)
+	client  *Client
+	atATime int
+	options MoveOptions
+	report  func(Event)
 	// sizeOf returns the size of a partition in bytes, or math.MaxInt64 if it is not known.
 	sizeOf func(TopicPartition) int64
 	tally  moveTally

@@ -43,6 +43,8 @@ type MoveOptions struct {
 	// IsPlanned says that a planner has chosen the replicas. Otherwise the balancer of a kraftgo cluster
 	// may take the topics as assigned by hand, and leave them alone from then on.
 	IsPlanned bool
+
+	isRepair bool // see admincall.IsRepair
 }
 
 // atATimeOrDefault returns atATime, or DefaultAtATime if atATime is below 1.
@@ -89,7 +91,7 @@ func (c *Client) moveReplicas(ctx context.Context, list []Assignment, o MoveOpti
 		report(NothingToMove{})
 		return false, nil
 	}
-	run := &moveRun{client: c, isPlanned: o.IsPlanned, atATime: atATimeOrDefault(o.AtATime), report: report, waiting: list, total: len(list),
+	run := &moveRun{client: c, options: o, atATime: atATimeOrDefault(o.AtATime), report: report, waiting: list, total: len(list),
 		mismatched: map[TopicPartition]time.Time{}, leaderless: map[TopicPartition]time.Time{}}
 	move := run.beginAll
 	if o.Wait {
@@ -110,7 +112,7 @@ func (r *moveRun) begin(ctx context.Context, list []Assignment) (refusal, err er
 	for _, a := range list {
 		request.Assign(a.Topic, a.Partition, a.Replicas)
 	}
-	changed, refusal, err := r.client.alterAssignments(ctx, request, r.isPlanned)
+	changed, refusal, err := r.client.alterAssignments(ctx, request, r.options)
 	r.begun = r.begun || changed
 	return refusal, err
 }
@@ -146,17 +148,20 @@ func (c *Client) CancelMoves(ctx context.Context, partitions kadm.TopicsSet) (at
 	if attempted == 0 {
 		return 0, nil
 	}
-	_, refusal, err := c.alterAssignments(ctx, request, true)
+	_, refusal, err := c.alterAssignments(ctx, request, MoveOptions{IsPlanned: true})
 	return attempted, cmp.Or(err, refusal)
 }
 
 // alterAssignments begins or cancels reassignments. The result changed says that the cluster
 // accepted at least one, or may have. The result refusal names some that the cluster refused. If
 // err is not nil, it is not known which were accepted.
-func (c *Client) alterAssignments(ctx context.Context, wanted kadm.AlterPartitionAssignmentsReq, isPlanned bool) (changed bool, refusal, err error) {
+func (c *Client) alterAssignments(ctx context.Context, wanted kadm.AlterPartitionAssignmentsReq, o MoveOptions) (changed bool, refusal, err error) {
 	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	request.TimeoutMillis = int32(RequestTimeout.Milliseconds())
-	if isPlanned {
+	if o.isRepair {
+		admincall.IsRepair.Set(&request.UnknownTags)
+	}
+	if o.IsPlanned {
 		admincall.IsPlanned.Set(&request.UnknownTags)
 	}
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {

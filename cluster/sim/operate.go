@@ -66,7 +66,7 @@ func reassign(w *world) bool {
 	}
 	accepted := false
 	w.controller.change("reassign", func(m *metadata.Image) []metadata.Record {
-		records, refusals := control.Reassign(m, []control.Reassignment{reassignment}, false, func(string) bool { return false })
+		records, refusals := control.Reassign(m, control.Policy{}, []control.Reassignment{reassignment}, false, func(string) bool { return false })
 		if accepted = refusals[0] == nil; !accepted {
 			w.log("not reassigned: %v", refusals[0])
 		}

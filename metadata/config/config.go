@@ -252,7 +252,7 @@ func (k *Key) CheckFileValue(value string) error {
 	if k.Support == Ignored { // earlier versions of Kafka had wider ranges
 		lenient.Min, lenient.Max = math.Inf(-1), math.Inf(1)
 	}
-	if k.Type == List {
+	if k.Type == List && k.Name != PolicyConfigs { // brokers parse its rules as they are written
 		elements := SplitList(value)
 		slices.Sort(elements)
 		value = strings.Join(slices.Compact(elements), ",")

@@ -20,10 +20,12 @@ var settingsWithoutEffect = []struct {
 		{Name: "security.providers", Type: String, NullDefault: true},
 		{Name: "ssl.engine.factory.class", Type: Class, NullDefault: true, Dynamic: OneBroker},
 	}},
-	{NotBuiltSecurity, "policies and callbacks are Java classes, which kraftgo cannot run", []Key{
+	{NotBuiltSecurity, "kraftgo cannot run Java classes, and has the settings cluster.topic.policy.* instead", []Key{
 		{Name: "alter.config.policy.class.name", Type: Class, NullDefault: true},
-		{Name: "client.quota.callback.class", Type: Class, NullDefault: true},
 		{Name: "create.topic.policy.class.name", Type: Class, NullDefault: true},
+	}},
+	{NotBuiltSecurity, "callbacks are Java classes, which kraftgo cannot run", []Key{
+		{Name: "client.quota.callback.class", Type: Class, NullDefault: true},
 	}},
 	{NotBuilt, "config providers work only in the file, the flags and the environment with which the program is started", []Key{
 		{Name: "config.providers", Type: List, Dynamic: ClusterWide},
@@ -251,7 +253,7 @@ var settingsWithoutEffect = []struct {
 
 // allKeys returns the settings in mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, settingsWithoutEffect, groupKeys and formerKeys.
 func allKeys() []Key {
-	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, memoryKeys)
+	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, memoryKeys, policyKeys)
 	for _, group := range settingsWithoutEffect {
 		for _, k := range group.keys {
 			k.Scope, k.Support, k.Reason, k.Doc = Broker, group.support, group.reason, "A setting of Kafka."

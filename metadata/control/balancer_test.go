@@ -84,7 +84,7 @@ func (b *balanced) setISR(i wire.Partition, isr []wire.BrokerID) {
 }
 
 func (b *balanced) reassign(isPlanned bool, list ...Reassignment) {
-	records, refusals := Reassign(b.image(), list, true, nil)
+	records, refusals := Reassign(b.image(), Policy{}, list, true, nil)
 	if slices.ContainsFunc(refusals, func(r *Refusal) bool { return r != nil }) {
 		b.t.Fatal(refusals)
 	}

@@ -335,7 +335,7 @@ func TestEligibleReplicasHaveAllCommittedRecords(t *testing.T) {
 				}
 				const keepFactor = false
 				allowsUnclean := func(string) bool { return false }
-				records, _ := Reassign(w.image(), []Reassignment{q}, keepFactor, allowsUnclean)
+				records, _ := Reassign(w.image(), Policy{}, []Reassignment{q}, keepFactor, allowsUnclean)
 				w.commitPlan("a reassignment", records)
 				w.advanceWatermark()
 			},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/condition"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -26,8 +27,9 @@ type Reassignment struct {
 // While a reassignment runs, the partition's replicas are the requested ones, followed by those to
 // be removed. The change of the ISR that adds the last new replica ([AlterPartition]) also
 // completes the reassignment.
-func Reassign(m *metadata.Image, list []Reassignment, keepFactor bool, unclean func(topic string) bool) ([]metadata.Record, []*Refusal) {
+func Reassign(m *metadata.Image, policy Policy, list []Reassignment, keepFactor bool, unclean func(topic string) bool) ([]metadata.Record, []*Refusal) {
 	e := newElectionRules(m)
+	usableBrokers := len(brokersFor(m, condition.NewReplicas, condition.Yes))
 	records, refusals := reassign(m, list, unclean, func(p *metadata.PartitionInfo, q Reassignment) *Refusal {
 		if refusal := checkManual(m, q.Replicas, 0); refusal != nil {
 			return refusal
@@ -39,9 +41,13 @@ func Reassign(m *metadata.Image, list []Reassignment, keepFactor bool, unclean f
 		if minInSync := slices.Min(e.minInSyncSettings(q.Topic)); InternalTopic(q.Topic) && len(q.Replicas) < min(have, minInSync) {
 			return refuse(wire.ErrInvalidReplicationFactor, "Topic %s must keep %d replicas: its min.insync.replicas is %d, and groups and transactions rely on it.", q.Topic, min(have, minInSync), minInSync)
 		}
+		// With too few brokers, a decommission or a repair has to remove replicas. The topic grows again later.
+		if len(q.Replicas) < min(have, usableBrokers) {
+			return policy.checkReplicas(q.Topic, len(q.Replicas))
+		}
 		return nil
 	})
-	return append(records, planTargetReplicas(m, list, refusals)...), refusals
+	return append(records, planTargetReplicas(m, policy, list, refusals)...), refusals
 }
 
 // planTargetReplicas plans changes of [metadata.Topic.TargetReplicas] for the topics of accepted
@@ -50,10 +56,11 @@ func Reassign(m *metadata.Image, list []Reassignment, keepFactor bool, unclean f
 // number. So the topic's target number is removed, and the topic gets no further replicas by
 // itself. The exception is an internal topic that loses replicas only because there are too few
 // brokers, for example when one of three brokers is removed. Its target number is the old number of
-// replicas, so that it gets them back when there are brokers for them.
-func planTargetReplicas(m *metadata.Image, list []Reassignment, refusals []*Refusal) []metadata.Record {
+// replicas, so that it gets them back when there are brokers for them. Any other topic gets back as many as the policy demands.
+func planTargetReplicas(m *metadata.Image, policy Policy, list []Reassignment, refusals []*Refusal) []metadata.Record {
 	var topics []*metadata.Topic
 	targetCounts := map[wire.TopicID]int16{}
+	demanded := map[wire.TopicID]int16{} // by the policy
 	for i, q := range list {
 		if refusals[i] != nil || q.Replicas == nil {
 			continue
@@ -63,6 +70,11 @@ func planTargetReplicas(m *metadata.Image, list []Reassignment, refusals []*Refu
 		had := without(p.Replicas, p.Removing)
 		if len(q.Replicas) == len(had) {
 			continue
+		}
+		least := policy.limit(t.Name, config.PolicyMinReplicas)
+		demanded[t.ID] = max(demanded[t.ID], min(int16(least), t.TargetReplicas))
+		if kept := min(least, len(had)); len(q.Replicas) < kept {
+			demanded[t.ID] = max(demanded[t.ID], int16(kept))
 		}
 		targetCount := int16(0)
 		if InternalTopic(t.Name) && limitedByBrokers(m, had, q.Replicas) {
@@ -80,7 +92,7 @@ func planTargetReplicas(m *metadata.Image, list []Reassignment, refusals []*Refu
 	}
 	var records []metadata.Record
 	for _, t := range topics {
-		if count := targetCounts[t.ID]; count != t.TargetReplicas {
+		if count := max(targetCounts[t.ID], demanded[t.ID]); count != t.TargetReplicas {
 			records = append(records, &metadata.TargetReplicas{Topic: t.ID, Count: count})
 		}
 	}

@@ -22,7 +22,7 @@ func TestACancellationThatMayLoseRecordsIsRefused(t *testing.T) {
 	state.commit(records...)
 	cancel := func(allowsUnclean bool) ([]metadata.Record, []*Refusal) {
 		const keepFactor = false
-		return Reassign(state.image(), []Reassignment{{Topic: "t"}}, keepFactor, func(string) bool { return allowsUnclean })
+		return Reassign(state.image(), Policy{}, []Reassignment{{Topic: "t"}}, keepFactor, func(string) bool { return allowsUnclean })
 	}
 	const cleanOnly, uncleanAllowed = false, true
 	records, refusals := cancel(cleanOnly)
@@ -43,7 +43,7 @@ func TestACancellationReturnsToTheFirstReplicas(t *testing.T) {
 	} {
 		s := newStateWithTopic(t, 5, &metadata.PartitionRecord{Replicas: ids(1, 2), ISR: ids(1, 2), Leader: 1}, atLevel(metadata.LevelOfAbandonedReplicas))
 		for _, replicas := range steps {
-			records, refusals := Reassign(s.image(), []Reassignment{{Topic: "t", Replicas: replicas}}, false, nil)
+			records, refusals := Reassign(s.image(), Policy{}, []Reassignment{{Topic: "t", Replicas: replicas}}, false, nil)
 			if refusals[0] != nil {
 				t.Fatalf("%s: %v", name, refusals[0])
 			}

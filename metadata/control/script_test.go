@@ -340,7 +340,7 @@ func (s *script) reassign(d *datadriven.TestData) string {
 			list = append(list, r)
 		}
 	}
-	records, refusals := Reassign(s.image(), list, keep, func(string) bool { return allow })
+	records, refusals := Reassign(s.image(), Policy{}, list, keep, func(string) bool { return allow })
 	var b strings.Builder
 	for _, r := range refusals {
 		b.WriteString(refusalText(r))

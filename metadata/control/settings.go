@@ -294,7 +294,8 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: [%s]", name)
 	}
 	// These would count only while that broker is the controller, or leads the registry.
-	if (strings.HasPrefix(name, "cluster.balance.") || name == config.RegistryNeedsAlter) && r.Name != "" {
+	isOfOneRole := strings.HasPrefix(name, "cluster.balance.") || name == config.RegistryNeedsAlter || slices.Contains(config.PolicySettings, name)
+	if isOfOneRole && r.Name != "" {
 		return refuse(wire.ErrInvalidRequest, "%s can be set only for all brokers together.", name)
 	}
 	if err := k.CheckRunningValue(value); err != nil {

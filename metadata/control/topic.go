@@ -24,6 +24,7 @@ type TopicRules struct {
 	Admit func(partitions int) *Refusal
 	// Settings says whether new topics may be tiered, and whether all are.
 	Settings Settings
+	Policy   Policy
 }
 
 // admit calls Admit.
@@ -164,6 +165,9 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 		a.Configs[c.Name] = *c.Value
 	}
 	a.Partitions, a.Replicas = int32(len(assignment)), int16(len(assignment[0]))
+	if refusal := d.Policy.checkNewTopic(t.Name, len(assignment), int(max(a.Replicas, topic.TargetReplicas)), a.Configs); refusal != nil {
+		return nil, refusal
+	}
 	return records, nil
 }
 
@@ -380,6 +384,9 @@ func CreatePartitions(m *metadata.Image, d TopicRules, q NewPartitions) ([]metad
 		return nil, refuse(wire.ErrInvalidPartitions, "Topic already has %d partition(s).", have)
 	case int(q.Count) < have:
 		return nil, refuse(wire.ErrInvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", q.Name, have, q.Count)
+	}
+	if refusal := d.Policy.checkPartitions(q.Name, int(q.Count)); refusal != nil {
+		return nil, refusal
 	}
 	more := int(q.Count) - have
 	if more > d.MaxPartitions {

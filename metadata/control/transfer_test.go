@@ -28,7 +28,7 @@ func TestEveryPlannedChangeBeginsWithATransfer(t *testing.T) {
 	type plan = func(*metadata.Image) []metadata.Record
 	moveTo := func(replicas ...wire.BrokerID) plan {
 		return func(m *metadata.Image) []metadata.Record {
-			return recordsOf(Reassign(m, []Reassignment{{"t", 0, replicas}}, false, nil))
+			return recordsOf(Reassign(m, Policy{}, []Reassignment{{"t", 0, replicas}}, false, nil))
 		}
 	}
 	var none metadata.LeaderTransfer

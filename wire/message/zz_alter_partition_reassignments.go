@@ -10,7 +10,8 @@ import "github.com/kraftgo/kraftgo/wire"
 //
 // IsPlanned is a field of kraftgo: a planner has chosen the replicas, so the topics do not count as
 // assigned by hand. So is Mirror, with a request about a mirror and its response, as JSON,
-// and Backup, with one about the backup.
+// and Backup, with one about the backup. IsRepair says that a replica is removed only to be copied
+// again, which the topic policy allows.
 //
 // v1: whether the number of replicas may change (KIP-860).
 type AlterPartitionReassignmentsRequest struct {
@@ -20,6 +21,7 @@ type AlterPartitionReassignmentsRequest struct {
 	IsPlanned                    bool   // tag 10000
 	Mirror                       string // tag 10001
 	Backup                       string // tag 10002
+	IsRepair                     bool   // tag 10003
 }
 
 // AlterPartitionReassignmentsRequestTopic is a part of [AlterPartitionReassignmentsRequest].
@@ -94,6 +96,8 @@ func (m *AlterPartitionReassignmentsRequest) decodeTags(r *wire.Reader, version 
 			m.Mirror = r.String(true)
 		case t.Tag == 10002:
 			m.Backup = r.String(true)
+		case t.Tag == 10003:
+			m.IsRepair = r.Bool()
 		default:
 			r.SkipTag()
 		}
@@ -126,6 +130,11 @@ func (m *AlterPartitionReassignmentsRequest) Size(version int16) int {
 		size += wire.SizeString(m.Backup, true)
 		n += wire.SizeTag(10002, size)
 	}
+	if m.IsRepair {
+		size := 0
+		size += 1
+		n += wire.SizeTag(10003, size)
+	}
 	return n
 }
 
@@ -154,6 +163,9 @@ func (m *AlterPartitionReassignmentsRequest) appendTags(b []byte, version int16)
 	if m.Backup != "" {
 		tags++
 	}
+	if m.IsRepair {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.IsPlanned {
 		size := 0
@@ -172,6 +184,12 @@ func (m *AlterPartitionReassignmentsRequest) appendTags(b []byte, version int16)
 		size += wire.SizeString(m.Backup, true)
 		b = wire.AppendTag(b, 10002, size)
 		b = wire.AppendString(b, m.Backup, true)
+	}
+	if m.IsRepair {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10003, size)
+		b = wire.AppendBool(b, m.IsRepair)
 	}
 	return b
 }

@@ -184,6 +184,11 @@ func planPartitions(ctx context.Context, v *visit, form url.Values) (*change, er
 		return nil, err
 	}
 	n, err := parseNumber("partitions", form.Get("partitions"), int64(len(t.Partitions))+1, syntax.MaxPartitions)
+	if err == nil {
+		var answers kadm.CreatePartitionsResponses
+		answers, err = v.admin.ValidateUpdatePartitions(ctx, int(n), t.Topic)
+		err = operate.WrapAnswer("add partitions to topic "+t.Topic, cmp.Or(err, answers[t.Topic].Err), answers[t.Topic].ErrMessage)
+	}
 	return &change{
 		summary: fmt.Sprintf("The topic will have %d partitions instead of %d. They cannot be removed again, and new records of a key may go to another partition than its old ones.", n, len(t.Partitions)),
 		button:  "Add partitions", Done: fmt.Sprintf("The topic has %d partitions now.", n), next: topicURL(t.Topic),
@@ -249,6 +254,10 @@ func planDeleteTopic(ctx context.Context, v *visit, _ url.Values) (*change, erro
 	}
 	if t.IsInternal {
 		return nil, errors.New("the brokers keep the state of groups or transactions in this topic, so the console does not delete it; 'kraftgo topic delete' does")
+	}
+	refusals, err := v.cluster.DeletionRefusals(ctx, t.Topic)
+	if err = cmp.Or(err, refusals[t.Topic]); err != nil {
+		return nil, err
 	}
 	f, err := v.figures(ctx, t.Topic)
 	records, _, _ := f.sum(t.Partitions.Sorted()...)

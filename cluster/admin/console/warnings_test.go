@@ -2,7 +2,12 @@ package console_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 func TestAReviewHasTheWarningsOfTheCommands(t *testing.T) {
@@ -19,4 +24,24 @@ func TestAReviewHasTheWarningsOfTheCommands(t *testing.T) {
 	review("alter-topic?topic=t", "preallocate is not honored", "settings", "preallocate=true")
 	review("alter-topic?topic=t", "To confirm, type t", "settings", "min.compaction.lag.ms=0")
 	review("alter-broker?broker=1&setting=log.retention.ms", "only 7 milliseconds", "value", "7")
+}
+
+func TestAReviewHasTheRuleOfTheTopicPolicy(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 1, 1)
+	_, err := kadm.NewClient(w.client()).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
+		{Name: config.PolicyMaxPartitions, Value: new("1")}, {Name: config.PolicyConfigs, Value: new("backup.enable=true")}, {Name: config.PolicyProtected, Value: new("t")},
+	})
+	w.check(err)
+	review := func(change, want string, form ...string) {
+		t.Helper()
+		if got := u.do("/change/"+change, values(form...)).text(); !strings.Contains(got, want) {
+			t.Errorf("%s lacks %q:\n%s", change, want, got)
+		}
+	}
+	review("create-topic", "max.partitions is 1", "name", "new", "partitions", "2")
+	review("add-partitions?topic=t", "max.partitions is 1", "partitions", "2")
+	review("alter-topic?topic=t", "the rule backup.enable=true", "settings", "backup.enable=false")
+	review("delete-topic?topic=t", "protected has t")
 }

@@ -48,6 +48,8 @@ var (
 
 	// IsPlanned says that a planner has chosen the replicas of a reassignment.
 	IsPlanned = Flag{field(10_000, "IsPlanned", alterRequest)}
+	// IsRepair exempts a reassignment from the topic policy.
+	IsRepair = Flag{field(10_003, "IsRepair", alterRequest)}
 
 	mirrorRequest  = field(10_001, "Mirror", listRequest, alterRequest)
 	mirrorResponse = field(10_001, "Mirror", listResponse, alterResponse)

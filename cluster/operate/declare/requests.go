@@ -20,7 +20,7 @@ var errNoAnswer = errors.New("the broker's response is incomplete")
 const brokerTimeoutMillis = int32(operate.RequestTimeout / 1e6)
 
 // canValidate reports whether brokers can check the changes of a step without making them.
-func canValidate(s step) bool { return s <= setQuotas || s == removeQuotas }
+func canValidate(s step) bool { return s <= setQuotas || s == removeQuotas || s == deleteTopics }
 
 // request sends changes of one step, and returns the result of each.
 func (c *Client) request(ctx context.Context, batch []*Change, validateOnly bool) ([]error, error) {
@@ -40,7 +40,7 @@ func (c *Client) request(ctx context.Context, batch []*Change, validateOnly bool
 	defer cancel()
 	switch batch[0].step {
 	case deleteTopics:
-		return c.deleteTopics(ctx, batch)
+		return c.deleteTopics(ctx, batch, validateOnly)
 	case closeCluster, addDenies, addAllows, removeAllows, removeDenies:
 		return make([]error, len(batch)), c.alterACLs(ctx, batch)
 	}
@@ -153,10 +153,18 @@ func (c *Client) alterQuotas(ctx context.Context, batch []*Change, validateOnly 
 	return inOrder(batch, func(c *Change) string { return entityID(c.quotas.Entity) }, answers), nil
 }
 
-func (c *Client) deleteTopics(ctx context.Context, batch []*Change) ([]error, error) {
+func (c *Client) deleteTopics(ctx context.Context, batch []*Change, validateOnly bool) ([]error, error) {
 	var names []string
 	for _, change := range batch {
 		names = append(names, change.Name)
+	}
+	if validateOnly {
+		refusals, err := c.cluster.DeletionRefusals(ctx, names...)
+		results := make([]error, len(names))
+		for i, name := range names {
+			results[i] = refusals[name]
+		}
+		return results, err
 	}
 	answers, err := c.cluster.DeleteTopics(ctx, names...)
 	for name, answer := range answers {

@@ -66,7 +66,7 @@ var exemptProblems = map[string][]string{
 		"paused-by-restore", "restored-without-backup",
 	},
 	"a notice of settings that an operator may keep for good": {
-		"protection-differs", "deny-avoidable", "setting-kept-by-node", "setting-kept-by-cluster", "mirror-risky-default",
+		"protection-differs", "deny-avoidable", "setting-kept-by-node", "setting-kept-by-cluster", "mirror-risky-default", "topic-policy",
 	},
 	"a notice of normal work": {
 		"balancing", "partitions-moving",

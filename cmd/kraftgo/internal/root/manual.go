@@ -14,7 +14,7 @@ import (
 
 // manualPages are the names of the pages, in the order in which a reader needs them.
 var manualPages = []string{
-	"tutorial", "guarantees", "console", "transactions", "install", "containers", "kubernetes", "load-balancer", "production", "cloud", "operations", "upgrading", "apply", "balancing", "groups", "streams", "queues",
+	"tutorial", "guarantees", "console", "transactions", "install", "containers", "kubernetes", "load-balancer", "production", "cloud", "operations", "upgrading", "apply", "policies", "balancing", "groups", "streams", "queues",
 	"schemas", "repair", "conditions", "full-disks", "slow-nodes", "clocks", "limits", "monitoring", "troubleshooting", "backup", "tiering", "mirrors", "security", "providers", "securing", "certificates",
 	"clients", "configuration", "commands", "settings", "metrics", "glossary", "kafka-differences", "kafka-migration", "benchmarks", "architecture", "extending", "testing", "contributing",
 }

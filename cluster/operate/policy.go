@@ -1,0 +1,51 @@
+package operate
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/metadata/config"
+)
+
+// TopicPolicyDoubtful is a note with the severity Warning: the topic policy is not enforced yet, or refuses all
+// topics that are created automatically.
+const TopicPolicyDoubtful ProblemKind = "topic-policy"
+
+// DeletionRefusals returns the errors with which the topic policy would refuse to delete topics, by name. A topic
+// whose settings the client may not describe is missing, also if it is protected.
+func (c *Client) DeletionRefusals(ctx context.Context, topics ...string) (map[string]error, error) {
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range topics {
+		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{config.DeletionRefusal},
+		})
+	}
+	response, err := request.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return nil, WrapError("ask for the topic policy", err)
+	}
+	refusals := map[string]error{}
+	for _, r := range response.Resources {
+		if why, ok := valuesOf(r)[config.DeletionRefusal]; ok {
+			refusals[r.ResourceName] = WrapAnswer("delete topic "+r.ResourceName, kerr.PolicyViolation, why)
+		}
+	}
+	return refusals, nil
+}
+
+// assessPolicy adds the first warning of a broker about its topic policy. Any of them can become the controller.
+func (h *Health) assessPolicy(s *Survey) {
+	for _, id := range slices.Sorted(maps.Keys(s.ProtectiveSettings)) {
+		if why := s.ProtectiveSettings[id][config.PolicyWarning]; why != "" {
+			h.Notes = append(h.Notes, Problem{Kind: TopicPolicyDoubtful, Severity: Warning, Broker: NoBroker,
+				Text: "the topic policy may not work as intended", Why: escape.Line(why),
+				Next: "finalize any upgrade, and give the brokers defaults that the policy allows: see 'kraftgo manual policies'"})
+			return
+		}
+	}
+}

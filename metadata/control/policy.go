@@ -1,0 +1,158 @@
+package control
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// Policy limits what clients may do to topics. It judges only what a request changes. The zero Policy allows
+// everything: mirrors, restores and the controller's own plans have that one.
+type Policy struct {
+	settings Settings
+	image    *metadata.Image
+}
+
+// Policy returns the topic policy that is in force.
+func (s Settings) Policy(m *metadata.Image) Policy {
+	if m.Level() < metadata.LevelOfTopicPolicies {
+		return Policy{} // the result of a request would depend on the controller's release
+	}
+	return Policy{s, m}
+}
+
+// covers reports whether the limits apply to a topic. Groups, transactions and schemas must work under any policy.
+func (p Policy) covers(topic string) bool { return p.image != nil && !InternalTopic(topic) }
+
+func (p Policy) limit(topic, setting string) int {
+	if !p.covers(topic) {
+		return 0
+	}
+	return int(p.settings.Int(p.image, setting))
+}
+
+func (p Policy) rules(topic string) []config.Rule {
+	if !p.covers(topic) {
+		return nil
+	}
+	rules, _ := config.ParseRules(p.settings.Text(p.image, config.PolicyConfigs)) // it was checked when it was set
+	return rules
+}
+
+func violation(format string, args ...any) *Refusal {
+	return refuse(wire.ErrPolicyViolation, "The topic policy refuses "+format, args...)
+}
+
+// checkNewTopic judges the defaults of a topic too, or a client could avoid a rule by leaving its setting out. The
+// parameter replicas is the number to which the topic grows.
+func (p Policy) checkNewTopic(topic string, partitions, replicas int, stored map[string]string) *Refusal {
+	refusal := cmp.Or(p.checkReplicas(topic, replicas), p.checkPartitions(topic, partitions))
+	for _, rule := range p.rules(topic) {
+		value, isSet := stored[rule.Key.Name]
+		if !isSet {
+			value = p.defaultOf(rule.Key, replicas)
+		}
+		refusal = cmp.Or(refusal, checkRule(rule, value, isSet))
+	}
+	return refusal
+}
+
+func (p Policy) checkReplicas(topic string, replicas int) *Refusal {
+	if least := p.limit(topic, config.PolicyMinReplicas); replicas < least {
+		return violation("a replication factor of %d: %s is %d.", replicas, config.PolicyMinReplicas, least)
+	}
+	return nil
+}
+
+func (p Policy) checkPartitions(topic string, partitions int) *Refusal {
+	if most := p.limit(topic, config.PolicyMaxPartitions); most > 0 && partitions > most {
+		return violation("a partition count of %d: %s is %d.", partitions, config.PolicyMaxPartitions, most)
+	}
+	return nil
+}
+
+// defaultOf returns the value of a setting in a topic that does not set it, once the topic has its replicas.
+func (p Policy) defaultOf(k *config.Key, replicas int) string {
+	v := p.settings.TopicValues(p.image, "", k)[0]
+	_, needsTwoOfThree := Founded(p.image, metadata.TwoInSyncKey)
+	if k.Name == MinInSyncSetting && v.Source == SourceDefault && needsTwoOfThree && replicas >= 3 {
+		return "2"
+	}
+	return v.Value
+}
+
+func checkRule(rule config.Rule, value string, isSet bool) *Refusal {
+	switch {
+	case rule.Allows(value):
+		return nil
+	case isSet:
+		return violation("%s=%.200s: %s has the rule %.500s", rule.Key.Name, rule.Key.Canonical(value), config.PolicyConfigs, rule.Text)
+	}
+	return violation("the default %s=%.200s, so set it on the topic: %s has the rule %.500s", rule.Key.Name, value, config.PolicyConfigs, rule.Text)
+}
+
+// CheckConfigs refuses records that change a topic's setting to a value which is not allowed. It accepts those of other resources.
+func (p Policy) CheckConfigs(r metadata.Resource, records []metadata.Record) (refusal *Refusal) {
+	if r.Type != metadata.ResourceTopic {
+		return nil
+	}
+	for _, rule := range p.rules(r.Name) {
+		for _, record := range records {
+			if c, ok := record.(*metadata.ConfigRecord); ok && c.Name == rule.Key.Name {
+				refusal = cmp.Or(refusal, p.checkChange(rule, p.image.Topic(r.Name), c.Value))
+			}
+		}
+	}
+	return refusal
+}
+
+// checkChange judges the new value of a setting; nil: its default.
+func (p Policy) checkChange(rule config.Rule, t *metadata.Topic, value *string) *Refusal {
+	before := p.defaultOf(rule.Key, max(replicationFactor(t), int(t.TargetReplicas)))
+	after := before
+	if stored, ok := p.image.Config(topicResource(t.Name))[rule.Key.Name]; ok {
+		before = rule.Key.Canonical(stored)
+	}
+	if value != nil {
+		after = rule.Key.Canonical(*value)
+	}
+	if after == before {
+		return nil
+	}
+	return checkRule(rule, after, value != nil)
+}
+
+// CheckDeletion refuses the deletion of a protected topic.
+func (p Policy) CheckDeletion(topic string) *Refusal {
+	if p.image == nil {
+		return nil
+	}
+	for _, pattern := range config.SplitList(p.settings.Text(p.image, config.PolicyProtected)) {
+		if matches, _ := path.Match(pattern, topic); matches { // * is the only special character that a pattern can have
+			return violation("to delete this topic while %s has %s", config.PolicyProtected, pattern)
+		}
+	}
+	return nil
+}
+
+// PolicyWarning returns the value of [config.PolicyWarning], or "". No client gets an error that shows these cases.
+func PolicyWarning(m *metadata.Image, d TopicRules, createsOnFirstUse bool) string {
+	isSet := func(name string) bool { return d.Settings.Text(m, name) != config.Lookup(config.Broker, name).Default }
+	if m.Level() < metadata.LevelOfTopicPolicies && slices.ContainsFunc(config.PolicySettings, isSet) {
+		return fmt.Sprint("it is not enforced yet: ", &metadata.LevelTooLowError{Needs: metadata.LevelOfTopicPolicies, Finalized: m.Level()})
+	}
+	stored := map[string]string{}
+	added, _ := d.Settings.withTiering(m, "", nil) // it refuses only settings of a request
+	for _, c := range added {
+		stored[c.Name] = *c.Value
+	}
+	if refusal := d.Policy.checkNewTopic("", int(d.Partitions), int(d.Replicas), stored); refusal != nil && createsOnFirstUse {
+		return "no topic can be created automatically. " + refusal.Message
+	}
+	return ""
+}
