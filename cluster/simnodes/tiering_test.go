@@ -55,6 +55,7 @@ func (b *simBackup) startTiering(ctx context.Context, admin *kadm.Client, runnin
 		running.Go(func() { b.writeTwins(ctx, i) })
 		running.Go(func() { b.readCold(ctx, i == 0) })
 	}
+	running.Go(func() { b.manageAsCode(ctx, admin) })
 	running.Go(func() {
 		for random := rand.New(rand.NewPCG(b.seed, 21)); ctx.Err() == nil; b.pause(5 * time.Second) {
 			x := b.nodes[random.IntN(len(b.nodes))]
@@ -63,6 +64,20 @@ func (b *simBackup) startTiering(ctx context.Context, admin *kadm.Client, runnin
 			x.usedPercent.Store(0)
 		}
 	})
+}
+
+// manageAsCode is a tool whose files declare the tiering of tieredTopic at times, and at other times leave it out.
+// If that ended the tiering, the readers would miss records.
+func (b *simBackup) manageAsCode(ctx context.Context, admin *kadm.Client) {
+	for n := 0; ctx.Err() == nil; n++ {
+		bounded, cancel := contextFor(5 * time.Second)
+		_, _ = admin.AlterTopicConfigs(bounded, []kadm.AlterConfig{ // faults may fail it
+			{Name: config.RemoteDeleteOnDisable, Value: new("true")},
+			{Name: config.RemoteStorageEnable, Value: new("true"), Op: []kadm.IncrementalOp{kadm.SetConfig, kadm.DeleteConfig}[n%2]},
+		}, tieredTopic)
+		cancel()
+		b.pause(5 * time.Second)
+	}
 }
 
 // writeTwins makes one transaction after the other, and aborts some, until ctx ends.
