@@ -200,11 +200,11 @@ func settingOf(p *process, topic, name string) (string, error) {
 // Streams counts values, and Connect copies a file through a topic. MirrorMaker 2 copies the topic
 // lines with its settings to another cluster, and the topic orders from that cluster to this one.
 // All three programs start while one of the three nodes is down. They can create topics with three
-// replicas nevertheless. No record is lost, and none of the programs logs an error.
+// replicas nevertheless. No record is lost, and none of the programs logs an error. The cluster has the manual's topic policy.
 func TestClientKafkaStreamsConnectAndMirrorMaker(t *testing.T) {
 	tier.Second(t)
 	path := compileJava(t, "connect", "Counts.java")
-	f, other, dir := startTestCluster(t, 3), startNode(t), t.TempDir()
+	f, other, dir := startTestCluster(t, 3, examplePolicy(t)...), startNode(t), t.TempDir()
 	var servers []string
 	for _, p := range f.nodes {
 		servers = append(servers, p.clientAddr)
