@@ -103,7 +103,7 @@ func (l googleLogin) Token() (*oauth2.Token, error) {
 	if l.mayAskInstance {
 		return instanceToken(ctx)
 	}
-	return nil, errors.New("there are no credentials: set GOOGLE_APPLICATION_CREDENTIALS, or GS_ACCESS_KEY_ID and GS_SECRET_ACCESS_KEY, or add instance-role=true to the address for the identity of this instance or pod")
+	return nil, errors.New("there are no credentials: set GOOGLE_APPLICATION_CREDENTIALS, or both GS_ACCESS_KEY_ID and GS_SECRET_ACCESS_KEY, or add instance-role=true to the address for the identity of this instance or pod")
 }
 
 func (l googleLogin) tokenOf(ctx context.Context, text []byte) (*oauth2.Token, error) {

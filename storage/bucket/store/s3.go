@@ -121,13 +121,16 @@ func (s *s3) explain(err error, right, name string) error {
 	if err == nil {
 		return nil
 	}
+	if s.isGoogle {
+		right = strings.TrimPrefix(right, "s3:")
+	}
 	switch answer := minio.ToErrorResponse(err); {
 	case answer.Code == minio.NoSuchKey:
 		return fmt.Errorf("%s: %w", name, ErrNotFound)
 	case answer.Code == minio.NoSuchBucket:
 		return fmt.Errorf("the server has no bucket %s: create it, or correct the address", s.bucket)
 	case s.isGoogle && (answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized):
-		return fmt.Errorf("the server denies %s for %s/%s%s (%s): check the credentials and this machine's clock. They need the role roles/storage.objectUser", strings.TrimPrefix(right, "s3:"), s.bucket, s.prefix, name, answer.Code)
+		return fmt.Errorf("the server denies %s for %s/%s%s (%s): check the credentials and this machine's clock. They need the role roles/storage.objectUser", right, s.bucket, s.prefix, name, answer.Code)
 	case answer.Code == minio.InvalidAccessKeyID || answer.Code == minio.SignatureDoesNotMatch:
 		return fmt.Errorf("the server refuses the credentials (%s): check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the region. The endpoint and the region of a profile count only with profile=NAME in the address", answer.Code)
 	case answer.Code == "RequestTimeTooSkewed": // its status is that of a missing right
