@@ -78,7 +78,7 @@ func (e *UnknownSettingError) Error() string {
 	if e.Nearest == "" {
 		return fmt.Sprintf("unknown setting %q; 'kraftgo config reference' lists all", e.Name)
 	}
-	return fmt.Sprintf("unknown setting %q; did you mean %q? ('kraftgo config reference' lists all)", e.Name, e.Nearest)
+	return fmt.Sprintf("unknown setting %q; did you mean %q%s? ('kraftgo config reference' lists all)", e.Name, e.Nearest, config.UnitClause(e.Name, e.Nearest))
 }
 
 // CheckSettings checks the names and the values of broker settings, and returns all errors at once.

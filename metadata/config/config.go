@@ -406,16 +406,6 @@ func All(scope Scope) []*Key {
 	return out
 }
 
-// Nearest returns the name of the setting that is most similar to an unknown name, for an error
-// message. It returns "" if no setting of the scope has a similar name.
-func Nearest(scope Scope, name string) string {
-	var names []string
-	for _, k := range All(scope) {
-		names = append(names, k.Name)
-	}
-	return NearestOf(names, name, len(name)/3+1)
-}
-
 // NearestOf returns the entry of names that is most similar to the given name. The last parameter
 // is the maximum Levenshtein distance. If all entries have a greater one, NearestOf returns "".
 func NearestOf(names []string, name string, edits int) string {

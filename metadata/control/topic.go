@@ -215,7 +215,7 @@ func checkTopicSetting(name, value string) *Refusal {
 	k := config.Lookup(config.Topic, name)
 	if k == nil {
 		if near := config.Nearest(config.Topic, name); near != "" {
-			return refuse(wire.ErrInvalidConfig, "Unknown topic config name: %s (did you mean %s?)", name, near)
+			return refuse(wire.ErrInvalidConfig, "Unknown topic config name: %s (did you mean %s%s?)", name, near, config.UnitClause(name, near))
 		}
 		return refuse(wire.ErrInvalidConfig, "Unknown topic config name: %s", name)
 	}

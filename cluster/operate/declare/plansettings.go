@@ -88,7 +88,7 @@ func (p *planner) refuseUnknownSetting(scope config.Scope, s setting) {
 // suggestion returns the end of a sentence about the name of a setting that does not exist.
 func suggestion(scope config.Scope, name string) string {
 	if nearest := config.Nearest(scope, name); nearest != "" {
-		return "; did you mean " + nearest + "?"
+		return "; did you mean " + nearest + config.UnitClause(name, nearest) + "?"
 	}
 	return "; 'kraftgo config reference' lists the settings"
 }
