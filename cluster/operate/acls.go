@@ -39,6 +39,9 @@ func (a ACL) String() string {
 	what := CommandWord(a.Operation)
 	if a.Operation == auth.OpAll {
 		what = "do everything with"
+		if a.Deny {
+			what = "do anything with"
+		}
 	}
 	text := fmt.Sprintf("%s %s %s %s", a.Principal, verb, what, a.ResourceText())
 	if a.Host != AnyHost {

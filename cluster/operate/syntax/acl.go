@@ -95,9 +95,6 @@ func OperationsOf(text string, resourceType auth.ResourceType, shorthands ...str
 			}
 			continue
 		}
-		if slices.Contains(shorthands, word) {
-			return nil, fmt.Errorf("%s stands alone, without commas: use the command once more for the other operations", word)
-		}
 		known := append([]string{"all"}, shorthands...)
 		for _, op := range OperationsOn[resourceType] {
 			known = append(known, operate.CommandWord(op))
@@ -125,14 +122,15 @@ func (w ACLWords) ACLs() ([]operate.ACL, error) {
 	if err != nil {
 		return nil, err
 	}
-	shorthand := strings.ToLower(w.Words[1])
+	what := strings.Split(strings.ToLower(w.Words[1]), ",")
+	for i := range what {
+		what[i] = strings.TrimSpace(what[i])
+	}
 	switch {
-	case w.Create && shorthand != produceWord:
+	case w.Create && !slices.Contains(what, produceWord):
 		return nil, errors.New("--create goes with produce; otherwise name the operation create")
-	case w.Group != "" && shorthand != consumeWord:
+	case w.Group != "" && !slices.Contains(what, consumeWord):
 		return nil, errors.New("--group goes with consume; rules for a group alone end with: group NAME")
-	case (shorthand == produceWord || shorthand == consumeWord) && resource.Type != auth.Topic:
-		return nil, fmt.Errorf("%s goes with a topic: %s topic NAME", shorthand, shorthand)
 	}
 	template := operate.ACL{Principal: PrincipalOf(w.Words[0]), Deny: w.Deny, Host: operate.AnyHost}
 	if w.Host != "" && w.Host != operate.AnyHost {
@@ -148,31 +146,38 @@ func (w ACLWords) ACLs() ([]operate.ACL, error) {
 			a.Name, a.Prefix = prefix, true
 		}
 		for _, a.Operation = range operations {
-			out = append(out, a)
+			if !slices.Contains(out, a) {
+				out = append(out, a)
+			}
 		}
 	}
-	switch shorthand {
-	case produceWord:
-		add(resource, auth.Write, auth.Describe)
-		if w.Create {
-			add(resource, auth.Create)
+	for _, word := range what {
+		if (word == produceWord || word == consumeWord) && resource.Type != auth.Topic {
+			return nil, fmt.Errorf("%s goes with a topic: %[1]s topic NAME", word)
 		}
-	case consumeWord:
-		if w.Group == "" {
-			return nil, errors.New("consume as which group? Give --group NAME, or --group '*' for every one")
+		switch word {
+		case produceWord:
+			add(resource, auth.Write, auth.Describe)
+			if w.Create {
+				add(resource, auth.Create)
+			}
+		case consumeWord:
+			if w.Group == "" {
+				return nil, errors.New("consume as which group? Give --group NAME, or --group '*' for every one")
+			}
+			add(resource, auth.Read, auth.Describe)
+			add(auth.Resource{Type: auth.Group, Name: w.Group}, auth.Read)
+		default:
+			var shorthands []string
+			if resource.Type == auth.Topic {
+				shorthands = []string{produceWord, consumeWord}
+			}
+			operations, err := OperationsOf(word, resource.Type, shorthands...)
+			if err != nil {
+				return nil, err
+			}
+			add(resource, operations...)
 		}
-		add(resource, auth.Read, auth.Describe)
-		add(auth.Resource{Type: auth.Group, Name: w.Group}, auth.Read)
-	default:
-		var shorthands []string
-		if resource.Type == auth.Topic {
-			shorthands = []string{produceWord, consumeWord}
-		}
-		operations, err := OperationsOf(shorthand, resource.Type, shorthands...)
-		if err != nil {
-			return nil, err
-		}
-		add(resource, operations...)
 	}
 	return out, nil
 }

@@ -278,7 +278,7 @@ func TestACLWords(t *testing.T) {
 		want string // the ACLs, or the error
 	}{
 		{syntax.ACLWords{Words: strings.Fields("alice read,Describe topic orders-*")}, "User:alice may read topic orders-*; User:alice may describe topic orders-*"},
-		{syntax.ACLWords{Words: strings.Fields("* all group *"), Deny: true}, "User:* may not do everything with group *"},
+		{syntax.ACLWords{Words: strings.Fields("* all group *"), Deny: true}, "User:* may not do anything with group *"},
 		{syntax.ACLWords{Words: strings.Fields("User:a write transactional-id x*"), Literal: true}, "User:a may write transactional-id x* --literal"},
 		{syntax.ACLWords{Words: strings.Fields("a create-tokens user bob")}, "User:a may create-tokens user User:bob"},
 		{syntax.ACLWords{Words: strings.Fields("a describe-tokens user *")}, "User:a may describe-tokens user *"},
@@ -294,7 +294,9 @@ func TestACLWords(t *testing.T) {
 		{syntax.ACLWords{Words: strings.Fields("a prodce topic t")}, "did you mean produce?"},
 		{syntax.ACLWords{Words: strings.Fields("a consum topic t")}, "did you mean consume?"},
 		{syntax.ACLWords{Words: strings.Fields("a subscribe topic t")}, "want all, produce, consume, read"},
-		{syntax.ACLWords{Words: strings.Fields("a produce,delete topic t")}, "produce stands alone"},
+		{syntax.ACLWords{Words: strings.Fields("a produce,delete topic t")}, "User:a may write topic t; User:a may describe topic t; User:a may delete topic t"},
+		{syntax.ACLWords{Words: strings.Fields("a produce,consume topic t"), Group: "g"}, "User:a may write topic t; User:a may describe topic t; User:a may read topic t; User:a may read group g"},
+		{syntax.ACLWords{Words: strings.Fields("a produce,consume topic t")}, "--group"},
 		{syntax.ACLWords{Words: strings.Fields("a write group t")}, `no "write" on a group; want all, read`},
 		{syntax.ACLWords{Words: strings.Fields("a read topics t")}, "did you mean topic?"},
 		{syntax.ACLWords{Words: strings.Fields("a read topic")}, "which topic?"},

@@ -21,7 +21,7 @@ const aclWordsHelp = `
 
 WHO is the name of a user, or '*' for every user. WHAT is one operation or several with commas (read, write, create, delete,
 alter, describe, describe-configs, alter-configs, idempotent-write, cluster-action, create-tokens, describe-tokens,
-two-phase-commit, all), or produce, or consume with --group.
+two-phase-commit, all). For a topic, the list may also have produce, and consume with --group.
 The resource is topic NAME, group NAME, transactional-id NAME, delegation-token ID, user NAME, or cluster. A name that ends with
 an asterisk stands for all names that begin so, and '*' for every one.
 WHO may also be Group:NAME, a group of users in OAuth tokens ('kraftgo manual security').`
