@@ -61,7 +61,7 @@ func (s *searchSurvey) notes() (notes []string) {
 	if s.fields.NotJSON > 0 {
 		notes = append(notes, `Where has passed over values that are not JSON. "Value contains" searches these too.`)
 	}
-	return notes
+	return append(notes, s.query.filter.Where.Warnings()...)
 }
 
 // seen returns the parameter for the next step.

@@ -212,3 +212,14 @@ func FuzzNumbers(f *testing.F) {
 		}
 	})
 }
+
+func TestComparisonsThatOnlyLookLikeTimesOrAmountsWarn(t *testing.T) {
+	for text, want := range map[string]int{
+		"ts > -1h and ts <= now and size < 10MB and day >= 20.12.2026 and day > 2026-13-01": 5,
+		`ts > "-1h" and ttl = 1h and n > -1 and day > 2026-12-20 and name >= Nowak`:         0,
+	} {
+		if f, err := Parse(text); err != nil || len(f.Warnings()) != want {
+			t.Errorf("%s: got %q (error %v), want %d warnings", text, f.Warnings(), err, want)
+		}
+	}
+}

@@ -185,6 +185,9 @@ func consume(c *cli.Context) error {
 	if terminal.Is(c.App.Writer) {
 		format = forTerminal(format, c.String("format") == "json")
 	}
+	if !slices.ContainsFunc([]string{"decode", "registry", "where"}, c.IsSet) { // --where has its own note
+		format = withDecodeHint(c, format)
+	}
 	run.openSink = func(context.Context, *connection.Session) (recordSink, error) {
 		return newTextSink(c.App.Writer, format), nil
 	}

@@ -58,6 +58,9 @@ func readWhere(c *cli.Context) (all fields.Filter, _ error) {
 	if len(all) > fields.MaxConditions {
 		return nil, fmt.Errorf("--where: all together may have %d conditions; leave some out", fields.MaxConditions)
 	}
+	for _, warning := range all.Warnings() {
+		output.PrintNote(c, "warning: --where: %s For the timestamps of records, use --from and --until, as in --from -1h.", warning)
+	}
 	return all, nil
 }
 

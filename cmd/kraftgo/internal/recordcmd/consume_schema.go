@@ -1,10 +1,14 @@
 package recordcmd
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"sync"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
@@ -12,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
 )
@@ -67,4 +72,26 @@ func newRecordDecoder(c *cli.Context, options schemas.Options) (*records.Decoder
 	options.Exact = c.Bool("exact")
 	note := func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", escape.Line(text)) }
 	return records.NewDecoder(options, c.String("partitioner") != "", note)
+}
+
+// withDecodeHint returns a format that also names --decode, at the first record that seems to need it.
+func withDecodeHint(c *cli.Context, format records.Format) records.Format {
+	hint := sync.OnceFunc(func() {
+		output.PrintNote(c, "note: records seem to have a schema (Avro, Protobuf or JSON Schema); --decode prints them as JSON")
+	})
+	isSchemaHeader := func(h kgo.RecordHeader) bool {
+		return h.Key == schemas.KeySchemaHeader || h.Key == schemas.ValueSchemaHeader
+	}
+	return func(dst []byte, r *kgo.Record) []byte {
+		if beginsWithSchemaID(r.Value) || beginsWithSchemaID(r.Key) || slices.ContainsFunc(r.Headers, isSchemaHeader) {
+			hint()
+		}
+		return format(dst, r)
+	}
+}
+
+// beginsWithSchemaID reports whether data has a zero byte and an id at its start. No schema has the
+// id 0, with which the counts of Kafka Streams and other small longs begin.
+func beginsWithSchemaID(data []byte) bool {
+	return len(data) >= 5 && data[0] == 0 && binary.BigEndian.Uint32(data[1:]) != 0
 }

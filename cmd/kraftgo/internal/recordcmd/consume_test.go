@@ -94,3 +94,25 @@ func TestATerminalGetsRecordsAndJSONEscaped(t *testing.T) {
 	}
 	commandtest.CheckStaysText(t, "JSON", out.String())
 }
+
+func TestDoubtfulResultsGetANoteAndStayAsTheyAre(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	const avro, long, event = "\x00\x00\x00\x00\x01\x0e\n", "\x00\x00\x00\x00\x00\x00\x00\x07\n", `{"ts":"2001-01-01"}` + "\n"
+	sh.Must(t, "", "topic", "create", "t", "--partitions", "1")
+	sh.Must(t, avro+avro+long+event, "produce", "t")
+	for _, c := range []struct {
+		flags, stdout, note string
+		count               int
+	}{
+		{"--until offset:2", avro + avro, "--decode prints", 1},
+		{"--last 2", long + event, "--decode prints", 0},
+		{"--until end --where ts>-1h", event, "ts > -1h compares texts", 1},
+	} {
+		stdout, stderr, code := sh.Run("", strings.Fields("consume t "+c.flags)...)
+		if code != 0 || stdout != c.stdout || strings.Count(stderr, c.note) != c.count {
+			t.Errorf("%s: got exit %d, %q and %q; want 0, %q, and %d times %q", c.flags, code, stdout, stderr, c.stdout, c.count, c.note)
+		}
+	}
+}
