@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
@@ -166,10 +167,13 @@ func (r *csvRows) read() ([]csvField, error) {
 
 // next sets the key and the value of out from the next row. A field that is equal to the parameter
 // null becomes a JSON null. If the parameter is nil, no field becomes a JSON null.
-func (r *csvRows) next(out *kgo.Record, null []byte) error {
+func (r *csvRows) next(out *kgo.Record, null []byte, encoder *Encoder) error {
 	row, err := r.read()
 	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(r.columns, func(c csvColumn) bool { return c.name == protobuf.MessageMember }) {
+		encoder = nil // each row names its own message, so a column has no one type
 	}
 	value := []byte{'{'}
 	for i, field := range row {
@@ -202,11 +206,11 @@ func (r *csvRows) next(out *kgo.Record, null []byte) error {
 			}
 			value = append(value, text...)
 		default:
-			quoted, err := quoteJSON(text)
+			cell, err := cellJSON(encoder, c.name, text)
 			if err != nil {
 				return fmt.Errorf("line %d: column %s: %w", r.rows.line, c.name, err)
 			}
-			value = append(value, quoted...)
+			value = append(value, cell...)
 		}
 	}
 	out.Value = append(value, '}')

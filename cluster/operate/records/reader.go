@@ -69,7 +69,7 @@ func (r *Reader) Next() (*kgo.Record, error) {
 	if err := r.Encoder.Encode(out); err != nil {
 		next := ""
 		if r.csv != nil {
-			next = ". The columns of CSV are text, but for those that --json-column names"
+			next = ". Write numbers in CSV like 1234.5; --json-column names a column that is JSON whatever the schema says"
 		} else if strings.HasSuffix(err.Error(), "the text ends") {
 			next = ". Each record is one line; 'jq -c' writes JSON that way"
 		}
@@ -89,7 +89,7 @@ func (r *Reader) Line() int64 {
 func (r *Reader) nextAsWritten() (*kgo.Record, error) {
 	out := &kgo.Record{Key: r.Key, Headers: r.Headers[:len(r.Headers):len(r.Headers)], Partition: r.Partition}
 	if r.csv != nil {
-		if err := r.csv.next(out, r.Null); err != nil {
+		if err := r.csv.next(out, r.Null, r.Encoder); err != nil {
 			return nil, err
 		}
 		return out, nil

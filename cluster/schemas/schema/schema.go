@@ -90,6 +90,9 @@ type Schema interface {
 	// Encode turns one JSON text, as package schemas prints it, into a value of the schema. messageName chooses a
 	// Protobuf message; "": the first one.
 	Encode(messageName string, text []byte) (message []int, data []byte, err error)
+	// CheckColumn returns an error if a JSON text from a column of a table cannot be the value of the top-level field
+	// with that name. For a string, an error means that Encode refuses it too. What it cannot decide is left to Encode.
+	CheckColumn(messageName, field string, text []byte) error
 	// Skeleton returns a JSON text for Encode with an empty or default value in each field, for a user to fill in.
 	// It need not be valid. It is nil if it would have more than MaxSkeletonBytes.
 	Skeleton(messageName string) []byte

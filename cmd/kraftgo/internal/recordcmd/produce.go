@@ -45,6 +45,8 @@ With --encode, each value is JSON as 'kraftgo consume --decode' prints it. It is
 its schema, as Confluent's serializers do it. The schema is the latest version of the subject TOPIC-value. --subject,
 --schema-version and --message choose another one, and imply --encode. --encode-key and its flags do the same for keys.
 Only the text of 'kraftgo consume --decode --exact' keeps all values and types. A message that it names wins over --message.
+Fields of CSV get the types of the schema. A field stays text if the schema allows that. Otherwise it is read as a number,
+true, false or other JSON, and as null if it is empty.
 
 --progress-file notes, as a number, how many records from the start of the input were acknowledged. After a
 failure, run the same command with the same input again: it skips that many. It sends all later records again,

@@ -24,6 +24,7 @@ func TestProduceWithSchemas(t *testing.T) {
 	sh.Must(t, commandtest.UserJSON, "schema", "register", "users-value", "-")
 	t.Run("round trip", func(t *testing.T) { testEncodedRoundTrip(t, sh.Clone()) })
 	t.Run("bad input", func(t *testing.T) { testEncodeRefuses(t, sh, node) })
+	t.Run("CSV", func(t *testing.T) { testCSVGetsTheTypesOfTheSchema(t, sh) })
 	t.Run("validation", func(t *testing.T) { testReasonOfAValidatingTopic(t, sh.Clone()) })
 	sh.Must(t, `syntax = "proto3"; message O { map<int32, bool> m = 1; message A {} }`, "schema", "register", "nested", "-", "--type", "protobuf")
 	sh.Ends(t, 0, "{}", "produce plain --subject nested --message O.A", "such as O.A")
@@ -64,7 +65,7 @@ func testEncodeRefuses(t *testing.T, sh *commandtest.Shell, node *kraftgotest.No
 	sh.Ends(t, 1, `{"name":1}`, "produce users --registry "+node.Registry(), "line 1: the value does not fit", "name")
 	sh.Ends(t, 1, "{\"id\":1}\n{\"id\":1,}", "produce orders --encode", "line 2: the value does not fit version 2 of subject orders-value: column 9")
 	sh.Ends(t, 1, "{\n\"id\": 1\n}\n", "produce orders --encode", "Each record is one line")
-	sh.Ends(t, 1, "id\n7\n", "produce orders --encode --input csv", "--json-column")
+	sh.Ends(t, 1, "id\nseven\n", "produce orders --encode --input csv", "--json-column")
 	sh.Ends(t, 0, "", "consume orders --until end --where id=7", "only with --decode", "neither JSON nor decoded")
 	sh.Ends(t, 0, "", "consume orders --last 1 --decode --where ID=7", "Did you mean id?")
 	sh.Ends(t, 2, "", "produce plain --encode", "has no subject plain-value")
@@ -110,4 +111,25 @@ subjects: [{name: orders-value, schema: '`+commandtest.OrderV1+`'}, {name: hidde
 	sh.Ends(t, 2, "text", "produce orders"+login, "does not begin with the id of a schema", "That is line 1 of the input")
 	sh.Ends(t, 2, "", "schema show hidden-value"+login, `needs the right READ on the topic "hidden"`)
 	sh.Ends(t, 2, `subjects: [{name: hidden-value, schema: '"int"'}]`, "apply -"+login, "standard input:1: look up the schema in subject hidden-value")
+}
+
+func testCSVGetsTheTypesOfTheSchema(t *testing.T, sh *commandtest.Shell) {
+	const header = "id,zip,paid,rank,tags,day\n"
+	for format, c := range map[string]struct{ schema, rank string }{
+		"avro": {`{"type":"record","name":"R","fields":[{"name":"id","type":"int"},{"name":"zip","type":["int","string"]},
+			{"name":"paid","type":"boolean"},{"name":"rank","type":["null","double"]},{"name":"tags","type":{"type":"array","items":"int"}},
+			{"name":"day","type":{"type":"int","logicalType":"date"}}]}`, `"rank":null,`},
+		"protobuf": {`syntax = "proto3"; message R { int32 id = 1; string zip = 2; bool paid = 3; optional double rank = 4; repeated int32 tags = 5; string day = 6; }`, ""},
+		"json": {`{"type":"object","definitions":{"id":{"type":"integer"}},"properties":{"id":{"$ref":"#/definitions/id"},"paid":{"enum":[true,false]},
+			"rank":{"oneOf":[{"type":"null"},{"type":"number"}]},"tags":{"type":"array"}}}`, `"rank":null,`},
+	} {
+		sh.Must(t, "", "topic", "create", format, "--partitions", "1")
+		sh.Must(t, c.schema, "schema", "register", format+"-value", "-", "--type", format)
+		produce := "produce --encode --input csv " + format
+		sh.Ends(t, 0, header+"7,10115,TRUE,,[1],2026-12-20\n-8,,false,0.5,[2],2026-12-21\n", produce)
+		sh.Ends(t, 0, "", "consume --until end --decode "+format,
+			`{"id":7,"zip":"10115","paid":true,`+c.rank+`"tags":[1],"day":"2026-12-20"}`, `{"id":-8,"zip":"","paid":false,"rank":0.5,"tags":[2],`)
+		sh.Ends(t, 1, header+",1,true,,[],2026-12-20\n", produce, `line 2: column id: "" does not fit`)
+	}
+	sh.Ends(t, 1, header+"7,1,true,,[],20261220\n", "produce avro --encode --input csv", "write a date as")
 }
