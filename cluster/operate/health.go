@@ -310,7 +310,7 @@ func (h *Health) assessQuorum(s *Survey) {
 	case s.QuorumErr != nil:
 		p := Problem{Kind: QuorumUnknown, Severity: Warning, Broker: NoBroker, Text: s.QuorumErr.Error()}
 		if errors.Is(s.QuorumErr, kerr.ClusterAuthorizationFailed) {
-			p.Why, p.Next = "the user of this client may not describe the cluster", "'kraftgo acl grant USER describe cluster' allows it"
+			p.Why, p.Next = whyQuorumIsHidden, "'kraftgo acl grant USER describe cluster' allows it"
 		}
 		h.add(p)
 	case voters < 3 && len(s.Brokers) >= 3:

@@ -20,6 +20,20 @@ import (
 // NotChecked is a note about something that [Client.Health] could not find out.
 const NotChecked ProblemKind = "not-checked"
 
+const whyQuorumIsHidden = "the user of this client may not describe the cluster"
+
+// IsDenial reports whether a problem is no fault of the cluster: the user lacks the permission to
+// see whether there is one. It counts as a problem so that no check succeeds blindly.
+func (p Problem) IsDenial() bool { return p.Kind == QuorumUnknown && p.Why == whyQuorumIsHidden }
+
+// IsUnknown reports whether the only problem is a denial: see [Problem.IsDenial].
+func (h Health) IsUnknown() bool { return len(h.Problems) == 1 && h.Problems[0].IsDenial() }
+
+// IsPartial reports whether a note names something that was not checked.
+func (h Health) IsPartial() bool {
+	return slices.ContainsFunc(h.Notes, func(p Problem) bool { return p.Kind == NotChecked || p.Kind == TopicsHidden })
+}
+
 // subject is something that the health checks, and the command that grants the right for that.
 type subject struct{ name, grant string }
 

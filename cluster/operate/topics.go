@@ -95,17 +95,50 @@ func (c *Client) DescribeTopics(ctx context.Context, names ...string) ([]TopicDe
 		if err = errors.Join(err, config.Err); err != nil {
 			return nil, WrapAnswer("describe the settings of topic "+name, err, config.ErrMessage)
 		}
-		d := newTopicDescription(detail, config)
-		if slices.ContainsFunc(d.Partitions, func(p PartitionDescription) bool { return len(p.InSync) < len(p.Replicas) }) {
-			c.addEligible(ctx, &d)
-		}
-		tiers := c.Tiers(ctx, name, d.Configs)
-		for i := range d.Partitions {
-			d.Partitions[i].Tiers = tiers[d.Partitions[i].Partition]
-		}
-		out = append(out, d)
+		out = append(out, c.describeTopic(ctx, detail, config))
 	}
 	return out, nil
+}
+
+// DescribeTopicsAsAllowed is [Client.DescribeTopics] for a user who may lack the permission to
+// describe settings. Configs is nil for such a topic, and its partitions have no Tiers.
+func (c *Client) DescribeTopicsAsAllowed(ctx context.Context, names ...string) ([]TopicDescription, error) {
+	out, err := c.DescribeTopics(ctx, names...)
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return out, err
+	}
+	// The client library fails a whole request for one refusal, so each topic needs its own.
+	for _, name := range names {
+		detail, err := c.Topic(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		described, err := c.DescribeTopics(ctx, name)
+		switch {
+		case errors.Is(err, kerr.TopicAuthorizationFailed):
+			d := c.describeTopic(ctx, detail, kadm.ResourceConfig{})
+			d.Configs = nil
+			out = append(out, d)
+		case err != nil:
+			return nil, err
+		default:
+			out = append(out, described...)
+		}
+	}
+	return out, nil
+}
+
+// describeTopic requests what the metadata and the settings of a topic lack for its description.
+func (c *Client) describeTopic(ctx context.Context, detail kadm.TopicDetail, config kadm.ResourceConfig) TopicDescription {
+	d := newTopicDescription(detail, config)
+	if slices.ContainsFunc(d.Partitions, func(p PartitionDescription) bool { return len(p.InSync) < len(p.Replicas) }) {
+		c.addEligible(ctx, &d)
+	}
+	tiers := c.Tiers(ctx, d.Topic, d.Configs)
+	for i := range d.Partitions {
+		d.Partitions[i].Tiers = tiers[d.Partitions[i].Partition]
+	}
+	return d
 }
 
 func newTopicDescription(from kadm.TopicDetail, described kadm.ResourceConfig) TopicDescription {

@@ -8,7 +8,6 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -93,18 +92,21 @@ func (v *visit) firstSteps(ctx context.Context, topic string) []step {
 
 func (v *visit) health(ctx context.Context) (*content, error) {
 	h, err := v.cluster.Health(ctx)
-	found := len(h.Problems)
-	h.Problems = slices.DeleteFunc(h.Problems, func(p operate.Problem) bool {
-		return p.Kind == operate.QuorumUnknown && strings.Contains(p.Text, "AUTHORIZATION_FAILED")
-	})
-	c := &content{Problems: append(h.Problems, h.Notes...)}
-	if len(h.Problems) < found {
-		c.Text = "You may not describe the cluster, so only its brokers and your topics were checked."
+	if err != nil {
+		return nil, err
 	}
-	if h.Healthy() {
+	c := &content{Problems: slices.DeleteFunc(slices.Concat(h.Problems, h.Notes), operate.Problem.IsDenial)}
+	switch {
+	case h.IsUnknown():
+		c.Text = "The health of the cluster is unknown, since you may not describe the cluster. Its brokers and your topics show no problem."
+	case slices.ContainsFunc(h.Problems, operate.Problem.IsDenial):
+		c.Text = "You may not describe the cluster, so only its brokers and your topics were checked. The rest is unknown."
+	case h.Healthy() && h.IsPartial():
+		c.Text = "What could be checked shows no problem. The notes say what is unknown."
+	case h.Healthy():
 		c.Good = "No problems found."
 	}
-	return c, err
+	return c, nil
 }
 
 // groupLag names the group with the largest lag.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -75,4 +76,16 @@ func (w *world) grantFor(a action, link string) {
 		"TOPIC": {cmp.Or(q.Get("topic"), a.form.Get("topic"), a.form.Get("name"), "rescued")}, "GROUP": {q.Get("group")}, "ID": {q.Get("id")},
 		"TARGET": {a.form.Get("target")}, "LETTERS": {"dlq.jobs"}, "ORIGIN": {"jobs"},
 	})
+}
+
+func TestHealthIsNotGoodForAUserWhoCannotSeeIt(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, true, nil)
+	w.createTopic("orders", 1, 1)
+	w.addUser("app", "read topic orders")
+	app := w.logIn("app", userPassword)
+	app.lack(app.want("/", "The health of the cluster is unknown"), "No problems found")
+	app.want("/topics/orders", "in sync", "describe-configs topic orders")
+	w.grant("app", "describe cluster")
+	app.lack(app.want("/", "The notes say what is unknown"), "No problems found")
 }

@@ -204,3 +204,24 @@ func TestABrokerWithHiddenTopicsIsNotTakenOut(t *testing.T) {
 		sh.Fails(t, 2, `'kraftgo acl grant u describe topic "*"'`, append(strings.Fields("node "+line), "-b", login, "--command-config", properties)...)
 	}
 }
+
+func TestAUserWithOnlyTopicPermissionsIsToldWhatIsUnknown(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	login := " " + strings.Join(commandtest.LoginFlags(t, sh.StartWithACLs(t), "u"), " ")
+	sh.Ends(t, 0, "secret of u", "user add u")
+	sh.Ends(t, 0, "", "topic create orders own hidden --config retention.ms=7000000")
+	sh.Ends(t, 0, "a", "produce orders")
+	sh.Ends(t, 0, "", "acl grant u produce topic orders")
+	sh.Ends(t, 0, "", "acl grant u all topic own")
+
+	sh.Ends(t, 0, "", "topic describe orders own"+login, "settings unknown PARTITION", "retention.ms=7000000", "kraftgo acl grant u describe-configs topic orders")
+	sh.Ends(t, 0, "", "topic describe orders --details --format json"+login, `"configs": null`, `"settings": null`, `"records": 1`, "the bytes and the disks")
+	sh.Ends(t, 0, "", "topic list --details"+login, "the bytes and the disks")
+	sh.Ends(t, 2, "", "topic describe orders hidden"+login, "TOPIC_AUTHORIZATION_FAILED")
+
+	sh.Ends(t, 2, "", "cluster health"+login, "the rest is unknown UNKNOWN", "the health of the cluster is unknown", "kraftgo acl grant u describe cluster")
+	sh.Ends(t, 2, "", "cluster health --format json"+login, `"healthy": false`, `"kind": "quorum-unknown"`)
+	sh.Ends(t, 0, "", "acl grant u describe cluster")
+	sh.Ends(t, 0, "", "cluster health --wait 1m"+login, "warning: not everything was checked")
+}

@@ -50,6 +50,8 @@ type healthReport struct {
 	Problems []string        `json:"problems"`
 	Notes    []string        `json:"notes"`   // no problems, but worth knowing
 	Details  []problemReport `json:"details"` // the problems, then the notes
+
+	isUnknown, isPartial bool // as the methods of operate.Health
 }
 
 // problemReport is a problem or a note, as 'cluster health' prints it.
@@ -62,10 +64,12 @@ type problemReport struct {
 	Text       string              `json:"text"`
 	Why        string              `json:"why,omitempty"`
 	Next       string              `json:"next,omitempty"`
+
+	isDenial bool
 }
 
 func newProblemReport(p operate.Problem) problemReport {
-	out := problemReport{Severity: p.Severity, Kind: p.Kind, Topics: p.Topics, Text: p.Text, Why: p.Why, Next: p.Next}
+	out := problemReport{Severity: p.Severity, Kind: p.Kind, Topics: p.Topics, Text: p.Text, Why: p.Why, Next: p.Next, isDenial: p.IsDenial()}
 	if p.Broker != operate.NoBroker {
 		out.Broker = &p.Broker
 	}
@@ -88,6 +92,8 @@ func (p problemReport) addTo(t *output.Table, label string) {
 
 func newHealthReport(h operate.Health) healthReport {
 	out := healthReport{Healthy: h.Healthy(), Problems: []string{}, Notes: []string{}, Details: []problemReport{}}
+	out.isUnknown = h.IsUnknown()
+	out.isPartial = h.IsPartial()
 	for _, p := range h.Problems {
 		out.Problems = append(out.Problems, p.Text)
 		out.Details = append(out.Details, newProblemReport(p))
@@ -103,10 +109,16 @@ func (r healthReport) addTo(t *output.Table) {
 	if r.Healthy {
 		t.AddRow("the cluster is well")
 	}
+	if r.isUnknown {
+		t.AddRow("the brokers and topics that this user may see show no problem; the rest is unknown")
+	}
 	for i, p := range r.Details {
 		label := "PROBLEM"
 		if i >= len(r.Problems) {
 			label = string(p.Severity)
+		}
+		if p.isDenial {
+			label = "UNKNOWN"
 		}
 		p.addTo(t, label)
 	}
@@ -137,11 +149,17 @@ func clusterHealth(c *cli.Context) error {
 
 // printHealth prints a report, and returns an error if the cluster is not well.
 func printHealth(c *cli.Context, report healthReport) error {
-	err := output.PrintData(c, report, report.addTo)
-	if err == nil && !report.Healthy {
+	switch err := output.PrintData(c, report, report.addTo); {
+	case err != nil:
+		return err
+	case report.isUnknown:
+		return exit.Refuse("the health of the cluster is unknown, since this user may not describe the cluster")
+	case !report.Healthy:
 		return exit.Refuse("the cluster is not well")
+	case report.isPartial:
+		output.PrintNote(c, "warning: not everything was checked; the notes say what is unknown")
 	}
-	return err
+	return nil
 }
 
 // healthInterval is the time between two reports of --watch and --wait.

@@ -10,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
 )
 
 func detailsFlag(usage string) cli.Flag { return &cli.BoolFlag{Name: "details", Usage: usage} }
@@ -32,6 +33,7 @@ func printTopicSizes(c *cli.Context, s *connection.Session, topics []operate.Top
 		if err != nil {
 			return err
 		}
+		warnOfUnknownDisks(c, partitions)
 		sizes = operate.SumTopicSizes(partitions)
 	}
 	out := []sizedTopic{}
@@ -57,7 +59,7 @@ func timeText(t *time.Time) string {
 // detailedTopic is an entry of 'topic describe --details'.
 type detailedTopic struct {
 	operate.TopicDescription
-	Settings    []operate.Setting       `json:"settings"` // those that differ from their defaults
+	Settings    []operate.Setting       `json:"settings"` // those that differ from their defaults; nil: unknown
 	Sizes       []operate.PartitionSize `json:"sizes"`
 	Problems    []string                `json:"problems"`
 	Directories []replicaDirectory      `json:"directories"`
@@ -71,7 +73,7 @@ type replicaDirectory struct {
 }
 
 // addDetails looks up the details of described topics.
-func addDetails(s *connection.Session, topics []operate.TopicDescription) ([]detailedTopic, error) {
+func addDetails(c *cli.Context, s *connection.Session, topics []operate.TopicDescription) ([]detailedTopic, error) {
 	var names []string
 	for _, t := range topics {
 		names = append(names, t.Topic)
@@ -80,6 +82,7 @@ func addDetails(s *connection.Session, topics []operate.TopicDescription) ([]det
 	if err != nil {
 		return nil, err
 	}
+	warnOfUnknownDisks(c, sizes)
 	partitions := kadm.TopicsSet{}
 	for at := range sizes {
 		partitions.Add(at.Topic, at.Partition)
@@ -89,7 +92,9 @@ func addDetails(s *connection.Session, topics []operate.TopicDescription) ([]det
 	for _, t := range topics {
 		d := detailedTopic{TopicDescription: t, Settings: []operate.Setting{}, Problems: []string{}, Directories: []replicaDirectory{}}
 		settings, err := s.Cluster.Settings(s.Ctx, operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: t.Topic})
-		if err != nil {
+		if t.Configs == nil && rights.IsMissing(err) {
+			d.Settings = nil
+		} else if err != nil {
 			return nil, err
 		}
 		for _, setting := range settings {
@@ -124,8 +129,10 @@ func printDetails(t *output.Table, d *detailedTopic) {
 	for _, p := range d.Sizes {
 		t.AddRow(p.Partition, output.NumberText(p.Start), output.NumberText(p.End), output.NumberText(p.Records), output.NumberText(p.Bytes), timeText(p.First), timeText(p.Last))
 	}
-	t.StartTable()
-	t.AddRow("SETTING", "VALUE", "FROM")
+	if d.Settings != nil {
+		t.StartTable()
+		t.AddRow("SETTING", "VALUE", "FROM")
+	}
 	for _, s := range d.Settings {
 		t.AddRow(s.Name, output.ValueText(s), s.Source)
 	}

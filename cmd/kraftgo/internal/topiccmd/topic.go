@@ -168,14 +168,15 @@ func topicDescribe(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		out, err := s.Cluster.DescribeTopics(s.Ctx, topics...)
+		out, err := s.Cluster.DescribeTopicsAsAllowed(s.Ctx, topics...)
 		if err != nil {
 			return err
 		}
+		warnOfUnknownSettings(c, out)
 		if !c.Bool("details") {
 			return output.PrintData(c, out, func(t *output.Table) { printTopics(t, out) })
 		}
-		detailed, err := addDetails(s, out)
+		detailed, err := addDetails(c, s, out)
 		if err != nil {
 			return err
 		}
@@ -198,6 +199,9 @@ func printTopics(t *output.Table, topics []operate.TopicDescription) {
 		}
 		t.AddRow("topic", d.Topic)
 		t.AddRow("id", d.ID)
+		if d.Configs == nil {
+			t.AddRow("settings", "unknown")
+		}
 		for _, key := range slices.Sorted(maps.Keys(d.Configs)) {
 			t.AddRow("config", key+"="+d.Configs[key])
 		}
