@@ -51,7 +51,7 @@ func TestWrongUsageIsExitCode1(t *testing.T) {
 		{"topic create a --partitions many", "many"},
 		{"topic create a --config k", "want KEY=VALUE"},
 		{"topic create a --nothing", "nothing"},
-		{"topic list a", "left over"},
+		{"group list a", "left over"},
 		{"topic list --format xml", "want table or json"},
 		{"topic alter a", "nothing to alter"},
 		{"topic alter a b --partitions 3", "left over"},

@@ -44,9 +44,11 @@ func Command() *cli.Command {
 				Action: topicCreate,
 			},
 			{
-				Name: "list", Aliases: []string{"ls"}, Usage: "list topics", UsageText: "kraftgo topic list [flags]",
-				Description: cmdline.Example("  kraftgo topic list --format json\n  kraftgo topic list --details"),
+				Name: "list", Aliases: []string{"ls"}, Usage: "list topics", UsageText: "kraftgo topic list [PATTERN...] [flags]",
+				Description: cmdline.Example("  kraftgo topic list --format json\n  kraftgo topic list --details\n  kraftgo topic list 'orders-*'") +
+					"\n\nA PATTERN matches whole names. In it, * stands for any text, and ? for one character.",
 				Flags: connection.Flags(output.FormatFlag(), &cli.BoolFlag{Name: "internal", Usage: "also the topics that brokers keep for themselves"},
+					&cli.BoolFlag{Name: "regex", Usage: "patterns are regular expressions"},
 					detailsFlag("also how many records each topic has, how large they are, and when the first and the last were written")),
 				Action: topicList,
 			},
@@ -130,7 +132,8 @@ func topicCreate(c *cli.Context) error {
 }
 
 func topicList(c *cli.Context) error {
-	if _, err := cmdline.ReadNames(c, "topic", 0, 0); err != nil {
+	patterns, err := readPatterns(c)
+	if err != nil {
 		return err
 	}
 	if err := output.CheckFormat(c); err != nil {
@@ -144,6 +147,7 @@ func topicList(c *cli.Context) error {
 		if !c.Bool("internal") {
 			topics = slices.DeleteFunc(topics, func(t operate.TopicSummary) bool { return t.Internal })
 		}
+		topics = keepMatching(c, topics, patterns)
 		if len(topics) == 0 {
 			rights.WarnOfHiddenItems(c, s, "describe topic TOPIC")
 		}

@@ -97,3 +97,21 @@ func TestTopicTrim(t *testing.T) {
 	sh.Must(t, "k:v\n", "produce", "table", "--key-separator", ":")
 	sh.Fails(t, 2, "cleanup.policy", "topic", "trim", "table", "--until", "end", "--execute")
 }
+
+func TestListTakesPatterns(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Must(t, "", "topic", "create", "a", "a.b", "axb", "ba")
+	for patterns, want := range map[string]string{"a": "a", "a*": "a a.b axb", "a.* ?a": "a.b ba", "--regex a.b|b": "a.b axb"} {
+		var names []string
+		for _, topic := range commandtest.Parse[[]operate.TopicSummary](t, sh.Must(t, "", strings.Fields("topic list --format json "+patterns)...)) {
+			names = append(names, topic.Topic)
+		}
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("%s: got %q, want %q", patterns, got, want)
+		}
+	}
+	sh.Ends(t, 0, "", "topic list b --details --format json", "[]", "no topic matches")
+	sh.Ends(t, 1, "", "topic list --regex (", "missing closing")
+}
