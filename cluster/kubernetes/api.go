@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 // AccountDir is where Kubernetes puts the token, the authority and the namespace of a pod.
@@ -55,7 +56,7 @@ func NewAPI(account string, getenv func(name string) string) (*API, error) {
 		return nil, fmt.Errorf("%s has no certificate", filepath.Join(account, "ca.crt"))
 	}
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
-	return &API{"https://" + net.JoinHostPort(host, port), files["token"], files["namespace"], &http.Client{Transport: transport, Timeout: apiTimeout}, retryPause}, nil
+	return &API{"https://" + net.JoinHostPort(host, port), files["token"], files["namespace"], &http.Client{Transport: requestlog.Transport(transport), Timeout: apiTimeout}, retryPause}, nil
 }
 
 // object is what is read of a machine, a pod or a StatefulSet.

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 // AdminLogin is the login for nodes whose admin listener asks for one. The user and the password
@@ -49,7 +51,7 @@ func (l AdminLogin) collect(ctx context.Context, b *Bundle, broker *Broker, sett
 	}
 	transport := &http.Transport{TLSClientConfig: l.TLS, DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext}
 	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := &http.Client{Transport: requestlog.Transport(transport), CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	for _, p := range adminPaths {
 		name := fmt.Sprintf("nodes/broker-%d/%s", broker.ID, p.file)
 		content, err := l.get(ctx, client, scheme+"://"+address+p.path)

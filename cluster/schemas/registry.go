@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 const (
@@ -95,7 +97,7 @@ func newRegistry(o Options) (*registry, error) {
 	}
 	options := []sr.ClientOpt{
 		sr.URLs(out.urls...), sr.UserAgent("kraftgo"), sr.PreReq(askForAllFields),
-		sr.HTTPClient(&http.Client{Timeout: cmp.Or(o.Timeout, defaultTimeout), Transport: limitedTransport{transport}}),
+		sr.HTTPClient(&http.Client{Timeout: cmp.Or(o.Timeout, defaultTimeout), Transport: limitedTransport{requestlog.Transport(transport)}}),
 	}
 	if o.User != "" {
 		options = append(options, sr.BasicAuth(o.User, o.Password))

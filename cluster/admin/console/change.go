@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 // changeKind is something that the console can change. The parameters of its URL name what is changed.
@@ -292,7 +293,7 @@ func applyChange(v *visit) {
 		return
 	}
 	// A change of several requests must not stop halfway because the browser has left.
-	ctx, cancel := context.WithTimeout(v.ctx, operate.RequestTimeout)
+	ctx, cancel := context.WithTimeout(requestlog.NewContext(v.ctx, requestlog.Of(v.r.Context())), operate.RequestTimeout)
 	defer cancel()
 	ids, err := v.topicIDs(ctx, c.topics)
 	if err == nil && !maps.Equal(ids, c.topicIDs) {

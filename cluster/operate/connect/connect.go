@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 // Client reaches the workers of one cluster of Connect. Any goroutine may call its methods.
@@ -33,7 +34,7 @@ const (
 // New returns a client for the URLs of some workers. A URL may have a user and a password.
 func New(urls []string) (*Client, error) {
 	c := &Client{http: &http.Client{
-		Transport:     &http.Transport{IdleConnTimeout: time.Minute},
+		Transport:     requestlog.Transport(&http.Transport{IdleConnTimeout: time.Minute}),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // workers forward requests themselves
 	}}
 	for _, text := range urls {

@@ -14,6 +14,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 // Options say where a registry is, and how to log in to it.
@@ -63,7 +65,7 @@ func New(o Options) (*Client, error) {
 	}
 	// A redirect would turn a POST into a GET, or lead a broker to an address that no operator has named.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return &Client{o, &http.Client{Transport: o.Transport, Timeout: cmp.Or(o.Timeout, 30*time.Second), CheckRedirect: stay}}, nil
+	return &Client{o, &http.Client{Transport: requestlog.Transport(o.Transport), Timeout: cmp.Or(o.Timeout, 30*time.Second), CheckRedirect: stay}}, nil
 }
 
 // String returns the addresses of the registry, without users and passwords.

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 // tokenSource gets the tokens with which OAUTHBEARER logs in: from a file, or from an endpoint that
@@ -78,7 +79,7 @@ func newTokenSource(properties, login map[string]string) (*tokenSource, error) {
 			return nil, err
 		}
 	}
-	s.http = &http.Client{Timeout: 10 * time.Second, Transport: jsonAnswers{&http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}}}
+	s.http = &http.Client{Timeout: 10 * time.Second, Transport: jsonAnswers{requestlog.Transport(&http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment})}}
 	return s, nil
 }
 

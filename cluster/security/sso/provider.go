@@ -39,6 +39,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 const (
@@ -112,7 +113,7 @@ func New(o Options) (*Provider, error) {
 		}
 	}
 	p.http = &http.Client{
-		Timeout: RequestTimeout, Transport: guardedTransport{&http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}},
+		Timeout: RequestTimeout, Transport: guardedTransport{requestlog.Transport(&http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true})},
 		// A redirect could take a code or a secret to another server.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 const (
@@ -83,7 +85,7 @@ func (t watchedTransport) RoundTrip(request *http.Request) (*http.Response, erro
 	if request.ContentLength > 0 {
 		request.Body = sentBody{request.Body, dog}
 	}
-	response, err := t.next.RoundTrip(request)
+	response, err := requestlog.Transport(t.next).RoundTrip(request)
 	if err != nil {
 		dog.stop()
 		return nil, explain(err)

@@ -44,6 +44,7 @@ func LoginCommand() *cli.Command {
 			&cli.StringFlag{Name: "scopes", Usage: "ask for these `SCOPES`, with commas", DefaultText: defaultScopes},
 			cmdline.RepeatedFlag("parameter", "a further parameter of the login, `NAME=VALUE`, such as audience=kafka"),
 			&cli.BoolFlag{Name: "no-tls", Usage: "send the token to the brokers in clear (SASL_PLAINTEXT)"},
+			connection.VerboseFlag(),
 		},
 		Action: exit.EndOnSignal(logIn),
 	}
@@ -54,6 +55,7 @@ func LogoutCommand() *cli.Command {
 	return &cli.Command{
 		Name: "logout", Usage: "end what 'kraftgo login' has begun", UsageText: "kraftgo logout [PROFILE]",
 		Description: cmdline.Example("  kraftgo logout prod") + "\n\nThe command removes the tokens from this machine, and revokes the refresh token at the provider.",
+		Flags:       []cli.Flag{connection.VerboseFlag()},
 		Action:      logOut,
 	}
 }

@@ -45,13 +45,13 @@ func Command() *cli.Command {
 			{
 				Name: "points", Usage: "list the points that can be restored", UsageText: "kraftgo bucket points ADDRESS --bucket-key-file FILE [flags]",
 				Description: cmdline.Example("  kraftgo bucket points s3://backups/prod --bucket-key-file key") + "\n\nThe command needs no cluster.",
-				Flags:       []cli.Flag{KeyFlag(), output.FormatFlag()},
+				Flags:       []cli.Flag{KeyFlag(), output.FormatFlag(), connection.VerboseFlag()},
 				Action:      exit.EndOnSignal(bucketPoints),
 			},
 			{
 				Name: "verify", Usage: "read all that a restore of a point needs; exit code 0 if it is sound, 2 if not", UsageText: "kraftgo bucket verify ADDRESS --bucket-key-file FILE [flags]",
 				Description: cmdline.Example("  kraftgo bucket verify s3://backups/prod --bucket-key-file key") + "\n\nThe command needs no cluster. Give it the copy of the key that you would have after the loss of all nodes.",
-				Flags:       append(PointFlags(), KeyFlag(), output.FormatFlag()),
+				Flags:       append(PointFlags(), KeyFlag(), output.FormatFlag(), connection.VerboseFlag()),
 				Action:      exit.EndOnSignal(bucketVerify),
 			},
 			{

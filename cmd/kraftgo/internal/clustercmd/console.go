@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -81,6 +82,7 @@ func runConsole(c *cli.Context) error {
 	for i, s := range siblings {
 		s.Console.SetSiblings(siblings)
 		server := &http.Server{Handler: s.Console, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10}
+		server.BaseContext = func(net.Listener) context.Context { return c.Context } // for --verbose
 		defer server.Close()
 		go func() { ended <- server.Serve(sockets[i]) }()
 	}

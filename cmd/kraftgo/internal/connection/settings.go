@@ -30,7 +30,8 @@ func Flags(own ...cli.Flag) []cli.Flag {
 		&cli.StringFlag{
 			Name: "profile", EnvVars: []string{"KRAFTGO_PROFILE"},
 			Usage: "take the addresses and properties of the profile `NAME` ('kraftgo profile set')",
-		})
+		},
+		VerboseFlag())
 }
 
 // metadataMinAge is the time after which the client may ask for metadata again. The default of
@@ -85,6 +86,7 @@ func SettingsOf(c *cli.Context, list string, isListSet bool, name string, proper
 		kgo.SeedBrokers(servers...), kgo.ClientID("kraftgo"), kgo.SoftwareNameAndVersion("kraftgo", "client"),
 		kgo.DialTimeout(5 * time.Second), kgo.DisableClientMetrics(), kgo.MetadataMinAge(metadataMinAge),
 	}, options...)
+	options = append(options, verboseOptions(c.Context, servers, properties)...)
 	return Settings{Servers: servers, Options: options, Properties: properties}, nil
 }
 

@@ -16,7 +16,7 @@ import (
 // newConsumer returns a client, and the function that closes it. If the coordinator of its group does
 // not let it in, that is printed: the library only tries again. The group is "" if there is none.
 func (r *consumeRun) newConsumer(c *cli.Context, group string, options []kgo.Opt) (_ *kgo.Client, closeClient func(), _ error) {
-	life, abandon := context.WithCancel(context.Background())
+	life, abandon := context.WithCancel(context.WithoutCancel(c.Context))
 	client, err := kgo.NewClient(append(options, kgo.WithContext(life))...)
 	if err != nil {
 		abandon()

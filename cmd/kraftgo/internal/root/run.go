@@ -78,6 +78,7 @@ func newApp(env environ.Env) *cli.App {
 	bindVariables(app.Commands, env.Variables)
 	treatHelpAsArgument(app.Commands)
 	connection.UseProfiles(app.Commands)
+	connection.UseVerbose(app.Commands)
 	rights.ExplainMissing(app.Commands, "")
 	app.OnUsageError = func(_ *cli.Context, err error, _ bool) error { return usageError(app, nil, err) }
 	reportErrorsInOneLine(app, app.Commands, nil)

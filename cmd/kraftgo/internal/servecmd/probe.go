@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 const probeHelp = `Example:
@@ -34,6 +35,7 @@ func ProbeCommand() *cli.Command {
 		Name: "probe", Usage: "ask the node on this machine whether clients can use it; exit code 0 if so, 2 if not",
 		UsageText: "kraftgo node probe [--alive | --synced | --restart] [--wait TIME] [--admin HOST:PORT]", Description: probeHelp,
 		Flags: []cli.Flag{
+			connection.VerboseFlag(),
 			&cli.BoolFlag{Name: "alive", Usage: "ask only whether its process works"},
 			&cli.BoolFlag{Name: "synced", Usage: "ask whether it has caught up since its start, also with the replicas of a broker that it replaces"},
 			&cli.BoolFlag{Name: "restart", Usage: "ask whether a node may be stopped now: all brokers are there, and all replicas are in sync"},
@@ -110,7 +112,7 @@ func newProber(address string) prober {
 	// sends nothing secret. And a program that could give a false answer in the node's place could
 	// also stop the node, so a false answer adds no danger.
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
-	return prober{address, &http.Client{Transport: transport, Timeout: probeTimeout}}
+	return prober{address, &http.Client{Transport: requestlog.Transport(transport), Timeout: probeTimeout}}
 }
 
 // waitForYes asks until the node answers yes, or until limit has passed. If the last answer is no,
