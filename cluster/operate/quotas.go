@@ -94,7 +94,16 @@ func (e QuotaEntity) sortKey() string {
 
 // SetQuotas sets some quotas of an entity, by Kafka's names. The entity keeps its other quotas.
 func (c *Client) SetQuotas(ctx context.Context, entity QuotaEntity, values map[string]float64) error {
+	return c.ChangeQuotas(ctx, entity, values, nil)
+}
+
+// ChangeQuotas sets some quotas of an entity and removes others. It sends one request, so the
+// change is atomic.
+func (c *Client) ChangeQuotas(ctx context.Context, entity QuotaEntity, values map[string]float64, removedKeys []string) error {
 	var changes []kadm.AlterClientQuotaOp
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(removedKeys))) {
+		changes = append(changes, kadm.AlterClientQuotaOp{Key: key, Remove: true})
+	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		changes = append(changes, kadm.AlterClientQuotaOp{Key: key, Value: values[key]})
 	}

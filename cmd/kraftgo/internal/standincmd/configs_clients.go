@@ -98,13 +98,7 @@ func (k *configsCall) alterQuotas() error {
 			removed = append(removed, change.Name)
 		}
 	}
-	if len(added) > 0 {
-		err = k.Cluster.SetQuotas(k.Ctx, owner, added)
-	}
-	if err == nil && removed != nil {
-		_, err = k.Cluster.RemoveQuotas(k.Ctx, owner, removed...)
-	}
-	return err
+	return k.Cluster.ChangeQuotas(k.Ctx, owner, added, removed)
 }
 
 // chosenQuotas returns the quotas of the call's entities.

@@ -1,6 +1,7 @@
 package standincmd
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kafkaimage"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/storage/requestlog"
 )
 
 const standIn = "stand-in -- "
@@ -173,4 +175,22 @@ func FuzzArguments(f *testing.F) {
 			t.Errorf("%q gives the users %v, want one for each --add-scram", line, format.Users)
 		}
 	})
+}
+
+func TestQuotasChangeInOneRequest(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	configs := standIn + "kafka-configs --entity-type clients --entity-name shop --bootstrap-server " + sh.StartBroker(t, nil).Client()
+	sh.Ends(t, 0, "", configs+" --alter --add-config producer_byte_rate=1000")
+
+	var stderr commandtest.LockedBuffer
+	ctx := requestlog.NewContext(t.Context(), func(line string) { fmt.Fprintln(&stderr, line) })
+	line := configs + " --alter --add-config consumer_byte_rate=2000 --delete-config producer_byte_rate"
+	code := sh.RunWith(ctx, strings.NewReader(""), &stderr, &stderr, strings.Fields(line)...)
+	if n := strings.Count(stderr.String(), "sent AlterClientQuotas"); code != 0 || n != 1 {
+		t.Errorf("got exit %d after %d requests, want 0 after one:\n%s", code, n, stderr.String())
+	}
+	if got := sh.Must(t, "", strings.Fields(configs+" --describe")...); !strings.HasSuffix(got, " are consumer_byte_rate=2000.0\n") {
+		t.Errorf("got %q, want only the new quota", got)
+	}
 }
