@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/recordcmd"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/schemacmd"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/spelling"
 )
 
 // completionScripts has a script for each shell. The script calls the hidden command __complete
@@ -96,7 +97,7 @@ func complete(c *cli.Context, words []string) []string {
 	if len(words) == 0 {
 		return nil
 	}
-	last, before := words[len(words)-1], words[:len(words)-1]
+	last, before := words[len(words)-1], spelling.Command(words[:len(words)-1])
 	list, flags, path := c.App.Commands, c.App.Flags, []string{}
 	given := map[string]bool{} // the connection flags that are among the words
 	setFlag := func(word, value string) {

@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/servecmd"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/spelling"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/manual"
 	"github.com/kraftgo/kraftgo/metadata/reference"
 )
@@ -213,6 +214,9 @@ var readOnlyApp = sync.OnceValue(func() *cli.App { return newApp(environ.Env{}) 
 // a text about the first one, such as "no flag --copies", or "" if all exist.
 func describeUnknownWord(words []string) string {
 	app := readOnlyApp()
+	if own, err := spelling.Translate(app.Commands, words); err == nil {
+		words = own
+	}
 	list, flags := app.Commands, app.Flags
 	for i, word := range words {
 		c := cmdline.FindCommand(list, word)

@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/spelling"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
 )
 
@@ -31,8 +32,14 @@ func Run(ctx context.Context, env environ.Env, args []string) int {
 		defer end()
 		env = queued
 	}
+	if len(args) > 2 && args[1] == "-v" { // rpk runs the command then
+		fmt.Fprintln(env.Stderr, "warning: -v before a command only prints the version; after it, -v is --verbose")
+	}
 	app := newApp(env)
-	words, err := moveFlagsFirst(app, args)
+	words, err := spelling.Translate(app.Commands, args[1:])
+	if err == nil {
+		words, err = moveFlagsFirst(app, slices.Concat(args[:1], words))
+	}
 	if err == nil {
 		app.Metadata = map[string]any{connection.CommandWords: words}
 		err = runApp(environ.NewContext(ctx, env), app, words)
@@ -128,6 +135,11 @@ func moveFlagsFirst(app *cli.App, args []string) ([]string, error) {
 	list, flags := app.Commands, append([]cli.Flag{}, app.Flags...)
 	for len(rest) > 0 {
 		c := cmdline.FindCommand(list, rest[0])
+		// The flags of an unknown command are left out, since an error about them would hide its name.
+		isUnknown := c == nil && len(list) > 0 && rest[0] != "help" && rest[0] != "h" && !strings.HasPrefix(rest[0], "-")
+		if isUnknown && !slices.ContainsFunc(rest, isLibraryFlag) {
+			return append(out, rest[0]), nil
+		}
 		if c == nil {
 			break
 		}
@@ -162,4 +174,9 @@ func moveFlagsFirst(app *cli.App, args []string) ([]string, error) {
 		out = append(append(out, "--"), words...)
 	}
 	return out, nil
+}
+
+// isLibraryFlag reports whether a word is a flag that works whatever else the command line has.
+func isLibraryFlag(word string) bool {
+	return slices.Contains([]string{"--help", "-h", "--version", "-v"}, word)
 }

@@ -21,7 +21,7 @@ func TestFlagsAreMovedFirst(t *testing.T) {
 		{"consume a --from -10m b", "consume --from -10m -- a b"},
 		{"produce a -- --partition 3", "produce -- a --partition 3"},
 		{"topic create a --config x=y --config z=--", "topic create --config x=y --config z=-- -- a"},
-		{"nothing such --as this", "--as -- nothing such this"},
+		{"nothing such --as this", "nothing"},
 		{"config reference", "config reference"},
 	} {
 		got, err := moveFlagsFirst(app, append([]string{"kraftgo"}, strings.Fields(c.in)...))

@@ -8,8 +8,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/kafkaimage"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/spelling"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -26,10 +28,9 @@ func helpCommand() *cli.Command {
 func help(c *cli.Context, path []string) error {
 	app := newApp(environ.Of(c))
 	list := app.Commands
-	for _, name := range path {
-		list = cmdline.FindCommand(list, name).Subcommands
-	}
-	for _, word := range c.Args().Slice() {
+	words := spelling.Command(slices.Concat(path, c.Args().Slice()))
+	path = nil
+	for _, word := range words {
 		found := cmdline.FindCommand(list, word)
 		if found == nil {
 			return unknownCommand(app, list, path, word)
@@ -42,6 +43,12 @@ func help(c *cli.Context, path []string) error {
 // unknownCommand returns the error for a word that is no command in list. It names the commands
 // that were probably meant. The parameter path names the command whose subcommands are in list.
 func unknownCommand(app *cli.App, list []*cli.Command, path []string, word string) error {
+	if advice := spelling.Advice(append(slices.Clone(path), word)); advice != "" {
+		return fmt.Errorf("no command %q; %s", word, advice)
+	}
+	if ownWords := kafkaimage.Tools[strings.TrimSuffix(word, ".sh")]; len(path) == 0 && ownWords != "" {
+		return fmt.Errorf("no command %q; use 'kraftgo %s'", word, ownWords)
+	}
 	parentCommand := strings.Join(append([]string{"kraftgo"}, path...), " ")
 	var meant []string
 	if name := nearestCommand(list, word); name != "" {
