@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/shares"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/storage/backlog"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -75,8 +76,8 @@ func (g *shareGroups) stats(ctx context.Context, all []groups.SharedBy, image *m
 			sum.Waiting, sum.InFlight, sum.Delayed = sum.Waiting+s.Waiting, sum.InFlight+s.InFlight, sum.Delayed+s.Delayed
 			sum.Dead, sum.DeadPending, sum.Lost = sum.Dead+s.Dead, sum.DeadPending+s.DeadPending, sum.Lost+s.Lost
 			sum.IsComplete = sum.IsComplete && (s.IsComplete || s.Start < 0)
-			if s.Oldest != wire.NoTimestamp {
-				sum.OldestAge = max(sum.OldestAge, time.Since(time.UnixMilli(int64(s.Oldest))))
+			if s.Lag() > 0 {
+				sum.OldestAge.Add(backlog.Age(s.Oldest, time.Now()))
 			}
 			sum.IsWithheld = s.WithheldBy != ""
 			if s.Problem != "" {

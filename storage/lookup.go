@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/backlog"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -172,7 +173,7 @@ func (l *Log) TimestampAt(o wire.Offset) (wire.Timestamp, error) {
 	}
 	s, err := l.lookUp(func(segments []*logSegment) (Slice, error) {
 		for i := max(findSegment(segments, o), 0); i < len(segments); i++ {
-			r, err := segments[i].FindBatch(o, func(h batch.Header) bool { t = timestampIn(h, o); return true })
+			r, err := segments[i].FindBatch(o, func(h batch.Header) bool { t = backlog.TimestampIn(h, o); return true })
 			if err != nil || r.Size > 0 {
 				return Slice{found: r}, err
 			}
@@ -181,18 +182,4 @@ func (l *Log) TimestampAt(o wire.Offset) (wire.Timestamp, error) {
 	})
 	s.Release()
 	return t, err
-}
-
-// timestampIn returns about when the record at the offset o was written, as [Log.TimestampAt] does.
-// The parameter h is the header of the batch that has this record, or of the next batch.
-func timestampIn(h batch.Header, o wire.Offset) wire.Timestamp {
-	first, last, delta := h.BaseTimestamp(), h.MaxTimestamp(), int64(h.LastOffsetDelta())
-	if h.TimestampType() == batch.LogAppendTime || h.HasDeleteHorizon() {
-		return last // here BaseTimestamp is not the timestamp of a record
-	}
-	if delta <= 0 || last <= first {
-		return first
-	}
-	passed := min(max(int64(o-h.BaseOffset()), 0), delta)
-	return first + wire.Timestamp(int64(last-first)*passed/delta)
 }

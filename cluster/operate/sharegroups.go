@@ -44,9 +44,8 @@ func (p *GroupPartition) readShareDetails(tags *kmsg.Tags, now time.Time) {
 		return
 	}
 	p.Share = &ShareRecords{Waiting: d.Waiting, InFlight: d.InFlight, Delayed: d.Delayed, Dead: d.Dead, DeadPending: d.DeadPending, Lost: d.Lost}
-	if p.Problem, p.WithheldBy = d.Problem, d.WithheldBy; d.Oldest >= 0 {
-		p.BehindMillis = new(max(now.UnixMilli()-int64(d.Oldest), 0))
-	}
+	p.Problem, p.WithheldBy = d.Problem, d.WithheldBy
+	p.setBehind(d.Oldest, now)
 }
 
 // shareOffsets has the partitions of a share group, sorted, or the reason why they are not known.

@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/storage/backlog"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // PartitionSize is how much data a partition has. Fields are nil where the brokers do not report
@@ -42,7 +45,7 @@ func (c *Client) PartitionSizes(ctx context.Context, topics ...string) (map[Topi
 	disks, _ := c.admin.DescribeAllLogDirs(ctx, metadata.Topics.TopicsSet())
 
 	out := map[TopicPartition]PartitionSize{}
-	firsts := map[partitionOffset]bool{}
+	firsts := map[partitionOffset]*unreadSearch{}
 	metadata.Topics.EachPartition(func(p kadm.PartitionDetail) {
 		s := PartitionSize{Topic: p.Topic, Partition: p.Partition, Start: offsetAt(starts, p), End: offsetAt(ends, p)}
 		if s.Start != nil && s.End != nil {
@@ -56,18 +59,20 @@ func (c *Client) PartitionSizes(ctx context.Context, topics ...string) (map[Topi
 		}
 		at := TopicPartition{p.Topic, p.Partition}
 		if s.Records != nil && *s.Records > 0 {
-			firsts[partitionOffset{at, *s.Start}] = true
+			from := partitionOffset{at, *s.Start}
+			firsts[from] = &unreadSearch{backlog.Search{Next: wire.Offset(*s.Start), SkipsNothing: true}, from, wire.Offset(*s.End)}
 		}
 		out[at] = s
 	})
-	times, err := c.recordTimes(ctx, firsts)
-	if err != nil {
+	if err := c.searchUnread(ctx, firsts); err != nil {
 		return nil, err
 	}
-	for at, millis := range times {
-		s := out[at.TopicPartition]
-		s.First = new(time.UnixMilli(millis))
-		out[at.TopicPartition] = s
+	for at, search := range firsts {
+		if millis := search.Since(search.end); millis >= 0 {
+			s := out[at.TopicPartition]
+			s.First = new(time.UnixMilli(int64(millis)))
+			out[at.TopicPartition] = s
+		}
 	}
 	return out, nil
 }

@@ -47,9 +47,7 @@ func (s *Service) lookHere(l lookup) position {
 	a.Offset = max(a.Offset, a.Start)
 	a.LogEpoch = log.EpochAt(a.Offset - 1)
 	if l.Offset >= 0 && a.Offset < a.End {
-		if t, err := log.TimestampAt(a.Offset); err == nil { // a fetch reports the error
-			a.Time = t
-		}
+		a.Time = p.UnreadSince(a.Offset)
 	}
 	return a
 }

@@ -125,6 +125,8 @@ type Partition struct {
 	settings atomic.Pointer[Settings]
 	rebuilt  atomic.Bool // the cluster itself added this replica, to replace a lost one
 	added    atomic.Bool // a reassignment adds this replica
+
+	tierSearches tierSearches
 	// isLeaderAlone says that the ISR has no other member than the leader.
 	isLeaderAlone atomic.Bool
 	// watermark is the high watermark. On a follower it is the one in the leader's last response.

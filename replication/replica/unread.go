@@ -16,8 +16,7 @@ type Unread struct {
 	// watermark. Offsets whose records were removed by compaction count too. -1: this broker does
 	// not lead the partition, and does not know the number.
 	Records int64
-	// Since is the approximate time when the first unread record was written; wire.NoTimestamp:
-	// there is no such record, or it has no timestamp.
+	// Since is the result of [Partition.UnreadSince], or wire.NoTimestamp if Records is not positive.
 	Since wire.Timestamp
 }
 
@@ -42,9 +41,5 @@ func (p *Partition) unread(from wire.Offset) Unread {
 	if from >= end {
 		return Unread{Since: wire.NoTimestamp}
 	}
-	since, err := p.log.TimestampAt(from)
-	if err != nil {
-		since = wire.NoTimestamp // the number of records is right nevertheless
-	}
-	return Unread{Records: int64(end - from), Since: since}
+	return Unread{Records: int64(end - from), Since: p.UnreadSince(from)}
 }

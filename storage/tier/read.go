@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/backlog"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
@@ -242,7 +243,7 @@ func (r *Reader) TimestampAt(t *storage.Tier, o wire.Offset) (at wire.Timestamp,
 		p := route[0]
 		x, err := r.index(p)
 		if err == nil {
-			at = x.Oldest + wire.Timestamp(float64(x.Own.Newest-x.Oldest)*float64(o-p.From)/float64(x.Own.To-p.From))
+			at = backlog.Interpolate(x.Oldest, x.Own.Newest, int64(o-p.From), int64(x.Own.To-p.From))
 		}
 		return err
 	})

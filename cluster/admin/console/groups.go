@@ -111,7 +111,7 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 		} else {
 			l = lags[row[name].Text]
 		}
-		if l.BehindMillis > 0 {
+		if l.Records > 0 && !l.IsBehindUnknown {
 			row[behind] = age(l.BehindMillis)
 		}
 	}

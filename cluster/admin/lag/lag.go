@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/backlog"
 	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -19,8 +20,8 @@ import (
 // which the group has committed offsets.
 type Lag struct {
 	Group, Topic string
-	Records      int64         // that the group has not read
-	Behind       time.Duration // age of the oldest record among them; 0: there is none
+	Records      int64          // that the group has not read
+	Behind       backlog.Oldest // age of the oldest record among them; 0: there is none
 	// Uncommitted counts all records of the other partitions that are assigned to members. How many of
 	// them the members have read or skipped is not known.
 	Uncommitted  int64
@@ -179,7 +180,7 @@ func (m *Monitor) measure(ctx context.Context) (_ []Lag, offsets int, _ error) {
 	}
 	uncommitted := uncommittedPartitions(image, assignments, committed)
 	unread := m.askLeaders(ctx, image, append(slices.Clip(committed), uncommitted...))
-	now := m.opts.Now().UnixMilli()
+	now := m.opts.Now()
 	var out []Lag
 	for i, c := range committed {
 		if unread[i].Records < 0 {
@@ -190,8 +191,8 @@ func (m *Monitor) measure(ctx context.Context) (_ []Lag, offsets int, _ error) {
 		}
 		l := &out[len(out)-1]
 		l.Records += unread[i].Records
-		if since := unread[i].Since; since != wire.NoTimestamp {
-			l.Behind = max(l.Behind, time.Duration(now-int64(since))*time.Millisecond)
+		if unread[i].Records > 0 {
+			l.Behind.Add(backlog.Age(unread[i].Since, now))
 		}
 	}
 	return addUncommitted(out, uncommitted, unread[len(committed):]), len(unread), nil

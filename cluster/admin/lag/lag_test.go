@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/backlog"
 	"github.com/kraftgo/kraftgo/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -78,7 +79,7 @@ func TestLagsByGroupAndTopic(t *testing.T) {
 			groups.CommittedOffset{Group: "i", Topic: "b", Partition: 3, Offset: now - 7},
 			groups.CommittedOffset{Group: "i", Topic: "deleted", Partition: 0, Offset: 1},
 		))
-		want := []Lag{{Group: "g", Topic: "a", Records: 40, Behind: 30 * time.Second}, {Group: "g", Topic: "b"}, {Group: "h", Topic: "b", Records: 7, Behind: 7 * time.Second}}
+		want := []Lag{{Group: "g", Topic: "a", Records: 40, Behind: backlog.Oldest{Age: 30 * time.Second}}, {Group: "g", Topic: "b"}, {Group: "h", Topic: "b", Records: 7, Behind: backlog.Oldest{Age: 7 * time.Second}}}
 		if got := m.Lags(); !slices.Equal(got, want) {
 			t.Errorf("the lags are %v, want %v", got, want)
 		}
@@ -143,7 +144,7 @@ func TestPartitionsWithoutAnOffset(t *testing.T) {
 		o.Assignments = func() []groups.Assignment {
 			return []groups.Assignment{assign("g", "a", 0, 1), assign("h", "a", 0, 1, 1, 3, -1, 99), assign("h", "gone", 0), {Group: "i", Data: []byte{1}}}
 		}
-		want := []Lag{{Group: "g", Topic: "a", Records: 10, Behind: 10 * time.Second, Uncommitted: now}, {Group: "h", Topic: "a", Uncommitted: 2 * now, HasNoOffsets: true}}
+		want := []Lag{{Group: "g", Topic: "a", Records: 10, Behind: backlog.Oldest{Age: 10 * time.Second}, Uncommitted: now}, {Group: "h", Topic: "a", Uncommitted: 2 * now, HasNoOffsets: true}}
 		if got, err := New(o).Measure(t.Context()); err != nil || !slices.Equal(got, want) {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
@@ -177,7 +178,7 @@ func TestPausedLeaderFreezesNoLag(t *testing.T) {
 			pauses <- step.pause
 			var want []Lag
 			if step.records > 0 {
-				want = []Lag{{Group: "g", Topic: "a", Records: step.records, Behind: time.Duration(step.records) * time.Second}}
+				want = []Lag{{Group: "g", Topic: "a", Records: step.records, Behind: backlog.Oldest{Age: time.Duration(step.records) * time.Second}}}
 			}
 			if got, age := m.LagsWithAge(); !slices.Equal(got, want) || age != step.age {
 				t.Fatalf("%s: got %v of age %s, want %v of age %s", step.name, got, age, want, step.age)

@@ -1,18 +1,17 @@
 package metrics
 
 import (
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/backlog"
 )
 
 // ShareStats has the records of a share group in a topic.
 type ShareStats struct {
 	Group, Topic                                        string
 	Waiting, InFlight, Delayed, Dead, DeadPending, Lost int64
-	OldestAge                                           time.Duration
+	OldestAge                                           backlog.Oldest
 	IsWithheld                                          bool // its content, from dead letters
 	Problems                                            int
 	// IsComplete is false if a leader has not answered. Waiting, Lost and OldestAge may be too low then, and
@@ -36,7 +35,7 @@ var (
 	shareInFlight    = shareDesc("records_in_flight", "Records that members of a share group hold.")
 	shareDelayed     = shareDesc("records_delayed", "Records that wait for the delay before their next delivery.")
 	shareDeadPending = shareDesc("dead_letters_pending", "Dead records whose letters are not written yet.")
-	shareOldest      = shareDesc("oldest_record_age_seconds", "Age of the oldest record that a share group has not finished; 0 if there is none.")
+	shareOldest      = shareDesc("oldest_record_age_seconds", "Age of the oldest record that a share group has not finished; 0 if there is none. It is left out if the age is not known.")
 	shareWithheld    = shareDesc("content_withheld", "1 if dead letters lack the content of their records, since the user who asked for it may not read the topic.")
 	shareProblems    = shareDesc("partitions_with_problem", "Partitions whose dead letters cannot be written, or that have too many ranges of unfinished records.")
 	shareDead        = shareDesc("records_dead_total", "Records that were rejected, or whose last delivery has failed.")
@@ -65,7 +64,9 @@ func (c shareCollector) Collect(ch chan<- prometheus.Metric) {
 		add(shareDead, prometheus.CounterValue, float64(s.Dead))
 		if s.IsComplete {
 			add(shareWaiting, prometheus.GaugeValue, float64(s.Waiting))
-			add(shareOldest, prometheus.GaugeValue, s.OldestAge.Seconds())
+			if s.OldestAge.IsKnown() {
+				add(shareOldest, prometheus.GaugeValue, s.OldestAge.Age.Seconds())
+			}
 			add(shareLost, prometheus.CounterValue, float64(s.Lost))
 		}
 	}

@@ -47,7 +47,7 @@ func BenchmarkGroupLag(b *testing.B) {
 	begun, measured := processorTime(b), 0
 	for b.Loop() {
 		lags, err := hooks.PartsOf(n.Node()).MeasureLags(b.Context())
-		if err != nil || len(lags) != groups || lags[0].Records == 0 || lags[0].Behind == 0 {
+		if err != nil || len(lags) != groups || lags[0].Records == 0 || lags[0].Behind.Age == 0 {
 			b.Fatalf("got %d lags, error %v; want %d lags, of which the first is above 0", len(lags), err, groups)
 		}
 		measured++

@@ -6,8 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -395,4 +398,29 @@ func TestUndeleteLeavesTieredRecordsInTheBucket(t *testing.T) {
 	n.stop(t)
 	startTieredNode(t, sh, b, "start", n.data, short...)
 	wantAll(t, sh, "events", "1\n2\n3\n")
+}
+
+func TestATieredMarkerHasNoLagAge(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	n := startTiered(t, sh, commandtest.NewBackup(t))
+	sh.Must(t, "1\n", "produce", "events", "--transactional-id", "shop")
+	awaitLocalStart(t, sh, 2)
+	sh.Must(t, "", "group", "reset", "done", "--topic", "events", "--to", "offset:1", "--execute")
+	sh.Must(t, "", "group", "reset", "stuck", "--topic", "events", "--to", "start", "--execute")
+	ages := regexp.MustCompile(`lag_seconds{consumergroup="done".* 0\n.*lag_seconds{consumergroup="stuck".* [0.]*[1-9]`)
+	wait.Until(t, "only the group with an unread record has an age", func() bool {
+		response, err := http.Get("http://" + n.ready["admin"] + "/metrics")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		return err == nil && ages.Match(text)
+	})
+	wait.Until(t, "the command agrees", func() bool {
+		out, _, _ := sh.Run("", "group", "list", "--lag")
+		return regexp.MustCompile(`done .* 1 +0s\n`).MatchString(out)
+	})
 }

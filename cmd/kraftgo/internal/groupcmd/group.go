@@ -169,7 +169,15 @@ func lagCells(lag operate.GroupLag) (records, behind string) {
 	if lag.Records == 0 && lag.Uncommitted > 0 {
 		return "", ""
 	}
-	return output.NumberText(&lag.Records), formatBehind(&lag.BehindMillis)
+	return output.NumberText(&lag.Records), formatGroupBehind(lag)
+}
+
+// formatGroupBehind is formatBehind for all partitions of a group.
+func formatGroupBehind(lag operate.GroupLag) string {
+	if lag.IsBehindUnknown {
+		return ""
+	}
+	return formatBehind(&lag.BehindMillis)
 }
 
 // noteUncommitted says how many records the lag of a group leaves out.
@@ -237,16 +245,13 @@ func groupDescribe(c *cli.Context) error {
 // printTotalLag prints how many records all groups together have not read, and how far the slowest
 // one is behind.
 func printTotalLag(t *output.Table, groups []operate.GroupDescription) {
-	var total operate.GroupLag
+	var all operate.GroupDescription
 	for _, g := range groups {
-		lag := g.Lag()
-		total.Records += lag.Records
-		total.Uncommitted += lag.Uncommitted
-		total.BehindMillis = max(total.BehindMillis, lag.BehindMillis)
+		all.Offsets = append(all.Offsets, g.Offsets...)
 	}
 	t.StartTable()
 	t.AddRow("GROUPS", "LAG", "BEHIND")
-	records, behind := lagCells(total)
+	records, behind := lagCells(all.Lag())
 	t.AddRow(len(groups), records, behind)
 }
 

@@ -24,7 +24,7 @@ func printShareTotals(t *output.Table, g operate.GroupDescription) {
 		return
 	}
 	t.AddRow("lag", lag.Records)
-	t.AddRow("behind", formatBehind(&lag.BehindMillis))
+	t.AddRow("behind", formatGroupBehind(lag))
 	if r := lag.Share; r != nil {
 		t.AddRow("waiting", r.Waiting)
 		t.AddRow("delayed", r.Delayed)
