@@ -63,13 +63,14 @@ func (v *visit) summary(ctx context.Context, m kadm.Metadata) (*content, error) 
 		{Label: "Cluster", Value: m.Cluster, Tone: "mono"},
 	}}
 	if _, hasGroups := m.Topics["__consumer_offsets"]; topics == 0 || topics == 1 && !hasGroups {
-		c.Steps = v.firstSteps(ctx, first)
+		c.Steps = v.firstSteps(ctx, m.Topics[first])
 	}
 	return c, nil
 }
 
-// firstSteps returns what a user can do in a cluster with one topic, or with none if topic is "".
-func (v *visit) firstSteps(ctx context.Context, topic string) []step {
+// firstSteps returns what a user can do in a cluster with one topic, or with none if that has no name.
+func (v *visit) firstSteps(ctx context.Context, only kadm.TopicDetail) []step {
+	topic := only.Topic
 	if isRestricted, _ := v.cluster.IsRestricted(ctx); isRestricted && topic != "" { // false after an error
 		return nil
 	} else if isRestricted {
@@ -82,6 +83,12 @@ func (v *visit) firstSteps(ctx context.Context, topic string) []step {
 		{Title: "3. Read it", Text: "As a group, whose lag then shows under Groups.", Command: v.command("consume", name, "--group billing")},
 	}
 	if topic != "" {
+		ends, _ := v.listOffsets(ctx, kadm.TopicDetails{topic: only}, logEnd, false) // without an answer, the step stays
+		for _, end := range ends {
+			if end > 0 {
+				return steps[2:]
+			}
+		}
 		return steps[1:]
 	}
 	if !v.console.opts.IsReadOnly {
