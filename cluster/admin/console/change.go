@@ -41,6 +41,7 @@ var changeKinds = map[string]changeKind{
 	"restore":         {"Topics", "Restore a copy of", "topic", restoreFields, planRestore, "alter cluster; describe topic TOPIC"},
 	"produce":         {"Topics", "Write a record to", "topic", produceFields, planProduce, "produce topic TOPIC"},
 	"send-again":      {"Topics", "Send again a record of", "topic", sendAgainFields, planSendAgain, "read topic TOPIC; write topic TARGET"},
+	"register-schema": {"Schemas", "Register schema", "subject", registerFields, planRegister, "write topic TOPIC"},
 	"reset":           {"Groups", "Reset the offsets of", "group", resetFields, planReset, "read group GROUP; read topic TOPIC"},
 	"kick":            {"Groups", "Remove members from", "group", nil, planKick, "read group GROUP"},
 	"delete-group":    {"Groups", "Delete group", "group", nil, planDeleteGroup, "delete group GROUP"},
@@ -83,6 +84,7 @@ type change struct {
 	DoneLink link   // what the next page offers besides; may be empty
 	summary  string
 	preview  *table
+	code     []codeView
 	notes    []string
 	button   string
 	confirm  string                      // the name that must be typed; "": the change destroys nothing
@@ -228,6 +230,11 @@ func reviewChange(v *visit) {
 		c.preview.isFixed = true
 		c.preview.arrange(ctx, nil)
 	}
+	for _, view := range c.code {
+		for _, run := range view.Runs {
+			bytes += 32 + len(run.Text)
+		}
+	}
 	if id := v.plans.add(c, bytes); v.r.Method == http.MethodPost { // a browser cannot go back to the response of a form
 		redirect(v.w, v.r, withParams("/review", "plan", id))
 	} else {
@@ -260,7 +267,7 @@ func reviewPage(v *visit) {
 }
 
 func (v *visit) showReview(c *change, id, problem string) {
-	body := &content{Text: c.summary, Notes: c.notes}
+	body := &content{Text: c.summary, Notes: c.notes, Code: c.code}
 	if c.apply != nil {
 		body.Command, body.Form = c.Command, &form{
 			Action: "/apply", Button: c.button, Cancel: v.backURL(changeKinds[c.kind]), Error: problem, IsDangerous: c.confirm != "",

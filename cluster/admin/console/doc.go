@@ -23,6 +23,7 @@
 //
 // Schemas come from the cluster's registry, with the session's login, and no session gets what another one has
 // read. A configured registry replaces that one, and has one login for all sessions: see registry.go.
+// The console never writes with a shared login: see schemachanges.go.
 //
 // Kafka Connect has one login for all sessions too. The brokers say whether a user may describe or alter the cluster, and
 // the console decides by that: see connect.go.

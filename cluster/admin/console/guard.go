@@ -52,7 +52,7 @@ func (c *Console) guard(next http.Handler) http.Handler {
 func limitForms(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		limit := int64(maxFormBytes)
-		if r.URL.Path == "/change/produce" || r.URL.Path == "/subject/check" {
+		if r.URL.Path == "/change/produce" || r.URL.Path == "/subject/check" || r.URL.Path == registerPath {
 			limit = maxRecordFormBytes
 		}
 		r.Body = http.MaxBytesReader(w.(rootedWriter).Unwrap(), r.Body, limit)

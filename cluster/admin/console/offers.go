@@ -123,6 +123,9 @@ func (v *visit) isRefused(l link) bool {
 	if err != nil {
 		return false
 	}
+	if u.Path == registerPath {
+		return v.isRegistrationRefused(u.Query().Get("subject"))
+	}
 	own := map[string]string{"topic TOPIC": v.r.PathValue("topic")}
 	if v.r.Pattern == "GET /group" || v.r.Pattern == "GET /dead-letters" {
 		own["group GROUP"] = cmp.Or(v.param("name"), v.param("group"))

@@ -24,7 +24,7 @@ func (v *visit) registry(ctx context.Context) (*subjects.Client, error) {
 	switch c := v.console; {
 	case c.configured == nil:
 		return v.ownRegistry.Client(), nil
-	case c.opts.OnToken != nil:
+	case !c.sharesRegistryLogin():
 		return c.configured, nil
 	}
 	request := kmsg.NewPtrDescribeClusterRequest()

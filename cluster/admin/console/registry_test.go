@@ -25,7 +25,7 @@ func TestPagesSayWhyThereIsNoRegistry(t *testing.T) {
 		{err: context.DeadlineExceeded, want: "kraftgo cluster health", isOnRecord: true},
 	} {
 		requests := 0
-		s := &session{sessionCore: &sessionCore{console: &Console{}}, ownRegistry: func(context.Context, string, string, []byte) (int, []byte, error) {
+		s := &session{sessionCore: &sessionCore{console: &Console{opts: Options{IsReadOnly: true}}}, ownRegistry: func(context.Context, string, string, []byte) (int, []byte, error) {
 			requests++
 			return c.status, []byte(c.body), c.err
 		}}

@@ -58,6 +58,8 @@ func (v *visit) grantNames(form url.Values) syntax.GrantNames {
 		group = v.param("name")
 	} else if v.r.PathValue("kind") == "create-topic" {
 		topic = get("name")
+	} else if v.r.URL.Path == registerPath {
+		topic, _ = topicOfSubject(v.subjectToRegister(form))
 	} else if strings.HasPrefix(v.r.URL.Path, "/subject") {
 		topic, _ = topicOfSubject(v.param("name"))
 	}

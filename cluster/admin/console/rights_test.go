@@ -73,7 +73,7 @@ func (w *world) grantFor(a action, link string) {
 	w.check(err)
 	q := u.Query()
 	w.grantOnly(a.kind, map[string][]string{
-		"TOPIC": {cmp.Or(q.Get("topic"), a.form.Get("topic"), a.form.Get("name"), "rescued")}, "GROUP": {q.Get("group")}, "ID": {q.Get("id")},
+		"TOPIC": {cmp.Or(q.Get("topic"), a.form.Get("topic"), a.form.Get("name"), a.form.Get("subject"), "rescued")}, "GROUP": {q.Get("group")}, "ID": {q.Get("id")},
 		"TARGET": {a.form.Get("target")}, "LETTERS": {"dlq.jobs"}, "ORIGIN": {"jobs"},
 	})
 }

@@ -54,7 +54,7 @@ func schemasPage(v *visit) {
 	if withDeleted {
 		toggle = link{Text: "Hide deleted", URL: changeParams(v.r.URL, "deleted", "")}
 	}
-	v.show(&page{Section: "Schemas", Title: "Schemas", Actions: []link{{Text: "Find an id or GUID", URL: "/schema"}}, Parts: []*part{{
+	v.show(&page{Section: "Schemas", Title: "Schemas", Actions: []link{{Text: "Find an id or GUID", URL: "/schema"}, registerLink("Register a schema", "")}, Parts: []*part{{
 		ID: "subjects", Filter: "subjects", Actions: []link{toggle},
 		load: v.fromRegistry(func(ctx context.Context, r *subjects.Client) (*content, error) {
 			return v.subjectList(ctx, r, withDeleted)

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -84,7 +85,7 @@ func (u *user) click(r response, label string, texts ...string) response {
 
 func TestSchemasOfTheCluster(t *testing.T) {
 	t.Parallel()
-	w := startWorld(t, 1, true, map[string]string{"offsets.topic.replication.factor": "1"})
+	w := startWorld(t, 1, true, map[string]string{"offsets.topic.replication.factor": "1", "registry.require.alter": "true"})
 	admin := w.logIn("admin", w.password)
 	admin.see("/schemas", "There are no subjects", "kraftgo schema register")
 	first, second := w.fillSchemas()
@@ -112,6 +113,10 @@ func TestSchemasOfTheCluster(t *testing.T) {
 			run()
 		})
 	}
+	// These change the subjects, so they come last.
+	outsider.lack(outsider.see(registerForm+"?subject=orders-value", "kraftgo acl grant outsider write topic orders"), "city")
+	admin.registerSchemas()
+	w.registerWithAlter()
 }
 
 func (u *user) browseSchemas(first, second subjects.Version) {
@@ -229,7 +234,13 @@ func TestAConfiguredRegistryIsShownToUsersWhoMayDescribeTheCluster(t *testing.T)
 		"/subjects": `["secret-value"]`, "/subjects/secret-value/versions": "[4]", "/subjects/secret-value/versions/4": version, "/schemas/ids/7": version,
 		"/schemas/ids/7/versions": `[{"subject":"secret-value","version":4}]`, "/config": `{"compatibilityLevel":"FORWARD"}`,
 	}
+	var registrations atomic.Int32
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost && r.URL.Path == "/subjects/fresh/versions" {
+			registrations.Add(1)
+			fmt.Fprint(w, `{"id":8}`)
+			return
+		}
 		answer, ok := answers[r.URL.Path]
 		if _, password, _ := r.BasicAuth(); password != "hunter2" || !ok {
 			w.WriteHeader(http.StatusNotFound)
@@ -254,4 +265,19 @@ func TestAConfiguredRegistryIsShownToUsersWhoMayDescribeTheCluster(t *testing.T)
 		reader.lack(reader.see(path, "kraftgo acl grant reader describe cluster"), "city", "FORWARD")
 	}
 	reader.wantText(reader.do("/subject/check?name=secret-value", values("type", "Avro", "schema", `"int"`)), http.StatusOK, "describe cluster")
+
+	// Not even a super user writes with the node's login. That of 'kraftgo console' is the user's own.
+	fresh := values("subject", "fresh", "type", "Avro", "schema", `"int"`)
+	admin := w.logIn("admin", w.password)
+	for _, path := range []string{"/schemas", "/subject?name=secret-value", "/topics/t"} {
+		admin.lack(admin.see(path), registerForm)
+	}
+	admin.lack(admin.wantText(admin.do(registerForm, fresh), http.StatusUnprocessableEntity, "only reads there"), `name="plan"`)
+	url, tokens := w.serveOwn(console.Options{Registry: &schemas.Options{URLs: []string{registry.URL}, User: "me", Password: "hunter2"}})
+	own := w.newUser(url)
+	own.do("/?token="+<-tokens, nil)
+	own.wantText(own.do("/apply", applyForm(own.do(registerForm, fresh), "")), http.StatusOK, "with the id 8")
+	if n := registrations.Load(); n != 1 {
+		t.Errorf("the registry got %d registrations, want 1", n)
+	}
 }

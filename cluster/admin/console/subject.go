@@ -26,7 +26,7 @@ type subjectLoader = func(context.Context) (subjects.Subject, error)
 // newSubjectPage returns a page with the title and tabs of the URL's subject.
 func (v *visit) newSubjectPage(tab string) (*page, subjectLoader) {
 	name := v.param("name")
-	p := &page{Section: "Schemas", Title: name, Tabs: []link{
+	p := &page{Section: "Schemas", Title: name, Actions: []link{registerLink("New version", name)}, Tabs: []link{
 		{Text: "Subject", URL: subjectURL(name)}, {Text: "Compare", URL: withParams("/subject/diff", "name", name)}, {Text: "Check", URL: withParams("/subject/check", "name", name)},
 	}}
 	p.Tabs[slices.IndexFunc(p.Tabs, func(l link) bool { return l.Text == tab })].Style = "current"
@@ -246,17 +246,10 @@ func checkPage(v *visit) {
 		}
 		return registry.Version(ctx, s.Name, latestOf(s).Number)
 	})
-	f := &form{Action: withParams("/subject/check", "name", p.Title), Button: "Check", Fields: []field{
-		{Name: "schema", Label: "Schema", Kind: "document", Hint: "The check changes nothing."},
-		{Name: "type", Label: "Type", Options: []string{"Avro", "Protobuf", "JSON Schema"}},
-		{Name: "references", Label: "References", Kind: "textarea", Example: "none", Hint: "One in each line, as NAME=SUBJECT:VERSION."},
-	}}
+	f := &form{Action: withParams("/subject/check", "name", p.Title), Button: "Check", Fields: schemaFields("The check changes nothing.")}
 	entry := &part{ID: "check", Title: "Would the subject take this as its next version?", IsStatic: true}
 	entry.load = with(latest, func(_ context.Context, s subjects.Version) (*content, error) {
-		f.Fields[0].Value, f.Fields[1].Value, f.Fields[2].Value = s.Indented(), typeName(s.Type), formatReferences(s.References)
-		if len(f.Fields[0].Value) > maxShownCode { // the blanks would not fit into the form
-			f.Fields[0].Value = s.Text
-		}
+		fillSchemaFields(f.Fields, s.Schema)
 		return &content{Form: f}, nil
 	})
 	if v.r.Method == http.MethodPost {
@@ -269,6 +262,42 @@ func checkPage(v *visit) {
 	}
 	p.Parts = append(p.Parts, entry)
 	v.show(p)
+}
+
+// schemaFields returns the empty fields of a form for a schema.
+func schemaFields(hint string) []field {
+	return []field{
+		{Name: "schema", Label: "Schema", Kind: "document", Hint: hint},
+		{Name: "type", Label: "Type", Options: []string{"Avro", "Protobuf", "JSON Schema"}},
+		{Name: "references", Label: "References", Kind: "textarea", Example: "none", Hint: "One in each line, as NAME=SUBJECT:VERSION."},
+	}
+}
+
+func fillSchemaFields(fields []field, s subjects.Schema) {
+	fields[0].Value, fields[1].Value, fields[2].Value = s.Indented(), typeName(s.Type), formatReferences(s.References)
+	if len(fields[0].Value) > maxShownCode { // the blanks would not fit into the form
+		fields[0].Value = s.Text
+	}
+}
+
+// readSchemaForm returns the schema in schemaFields, and the flags of a command for its type and references.
+func readSchemaForm(posted url.Values, known []subjects.Reference) (s subjects.Schema, flags []string, _ error) {
+	word := strings.ToLower(strings.TrimSuffix(posted.Get("type"), " Schema"))
+	format, err := subjects.ParseType(word)
+	if err != nil {
+		return s, nil, err
+	}
+	if s, err = subjects.FromFile("", []byte(posted.Get("schema")), format); err != nil {
+		return s, nil, fmt.Errorf("the schema: %w", err)
+	}
+	if s.References, err = parseReferences(posted.Get("references"), known); err != nil {
+		return s, nil, err
+	}
+	flags = []string{flag("type", word)}
+	for _, r := range s.References {
+		flags = append(flags, flag("reference", formatReference(r)))
+	}
+	return s, flags, nil
 }
 
 func formatReference(r subjects.Reference) string {
@@ -311,23 +340,12 @@ func parseReferences(text string, known []subjects.Reference) (out []subjects.Re
 
 // checkSchema asks the registry whether the subject of latest would take the schema in the form.
 func (v *visit) checkSchema(ctx context.Context, registry *subjects.Client, latest subjects.Version) (*content, error) {
-	name, posted := v.param("name"), v.r.PostForm
-	word := strings.ToLower(strings.TrimSuffix(posted.Get("type"), " Schema"))
-	format, err := subjects.ParseType(word)
+	name := v.param("name")
+	s, flags, err := readSchemaForm(v.r.PostForm, latest.References)
 	if err != nil {
 		return nil, err
 	}
-	s, err := subjects.FromFile("", []byte(posted.Get("schema")), format)
-	if err != nil {
-		return nil, fmt.Errorf("the schema: %w", err)
-	}
-	if s.References, err = parseReferences(posted.Get("references"), latest.References); err != nil {
-		return nil, err
-	}
-	flags := []string{flag("subject", name), flag("type", word)}
-	for _, r := range s.References {
-		flags = append(flags, flag("reference", formatReference(r)))
-	}
+	flags = append([]string{flag("subject", name)}, flags...)
 	c := &content{Command: v.schemaCommand("check", []string{"FILE"}, flags...)}
 	verdict, err := registry.Check(ctx, name, s)
 	switch code := subjects.Code(err); {

@@ -167,7 +167,8 @@ func topicPage(v *visit) {
 			return partitionsOf(&f, name, v.tiersOf(ctx, name)), nil
 		})},
 		{ID: "groups", Title: "Groups that read it", load: with(figures, func(ctx context.Context, f topicFigures) (*content, error) { return v.readersOf(ctx, &f, name), nil })},
-		{ID: "schemas", Title: "Schemas", IsStatic: true, load: with(figures, func(ctx context.Context, _ topicFigures) (*content, error) { return v.schemasOfTopic(ctx, name), nil })},
+		{ID: "schemas", Title: "Schemas", IsStatic: true, Actions: []link{registerLink("Register a schema", name+"-value")},
+			load: with(figures, func(ctx context.Context, _ topicFigures) (*content, error) { return v.schemasOfTopic(ctx, name), nil })},
 		{
 			ID: "settings", Title: "Settings", Filter: "settings", Actions: []link{{Text: "Change settings", URL: changeURL("alter-topic", "topic", name)}},
 			load: with(figures, func(ctx context.Context, _ topicFigures) (*content, error) {

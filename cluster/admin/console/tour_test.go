@@ -296,6 +296,7 @@ func TestShownCommandsDoTheSame(t *testing.T) {
 			return nil
 		})
 		w.grantFor(a, link)
+		w.check(os.WriteFile(filepath.Join(dir, "FILE"), []byte(a.form.Get("schema")), 0o600))
 		shell := exec.CommandContext(w.ctx, "bash", "-c", commands[0])
 		shell.Dir, shell.Stdin, shell.Env = dir, strings.NewReader(a.form.Get("password")), []string{"PATH=" + dir, "HOME=" + dir}
 		if out, err := shell.CombinedOutput(); err != nil {
