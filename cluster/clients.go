@@ -7,6 +7,7 @@ import (
 	"time"
 
 	tracking "github.com/kraftgo/kraftgo/cluster/admin/clients"
+	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
@@ -67,6 +68,7 @@ func (n *Node) serve() error {
 	n.clients.handlers.Connections = n.clients.connectionStatus
 	n.clients.handlers.LogQueue = n.logQueue
 	n.metrics.AddLogOutputMetrics(n.clients.handlers.LogOutput)
+	n.metrics.AddQuotaMetrics(n.clients.handlers.QuotaUsage)
 	n.metrics.AddRackMetrics(n.clients.handlers.RackTraffic.Replication.Load, n.clients.handlers.RackTraffic.Consumers.Load)
 	authorizer, err := api.NewAuthorizer(n.clients.handlers.Settings, n.metadata.Image(), n.log, audit)
 	if err != nil {
@@ -110,6 +112,7 @@ func (n *Node) serve() error {
 		n.log.Warn("this broker is cordoned, and is given no new replicas, until it is uncordoned ('kraftgo node uncordon')", "broker", self)
 	}
 	ready := readiness{self: self, metadata: n.metadata, quorum: n.quorum, cluster: n.clusterView(), calls: n.connections.client, agent: n.agent.Load(), partitions: &n.partitions, handlers: n.clients.handlers}
+	n.metrics.SetBrokerState(metrics.BrokerRunning)
 	n.admin.SetReady(ready.checkRestart, ready.checkServing, ready.newSyncedCheck(), ready.checkAside)
 	return nil
 }

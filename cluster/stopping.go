@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -40,12 +41,16 @@ func (n *Node) Stop(ctx context.Context) error {
 	defer n.endLog()
 	if n.admin != nil {
 		n.admin.SetUnready()
+		n.metrics.SetBrokerState(metrics.BrokerPendingShutdown)
 	}
 	n.run.cancel()
 	// If the disk hung or was full, the node has called handOver already. A second call would wait
 	// again for those leaderships that no other node could take over.
 	if !n.run.handedOver.Load() {
 		n.handOver(ctx, false)
+	}
+	if n.admin != nil {
+		n.metrics.SetBrokerState(metrics.BrokerShuttingDown)
 	}
 	return n.close(ctx)
 }

@@ -29,6 +29,13 @@ func NewQuotas() *Quotas {
 	return &Quotas{produced: newQuota(quota.ProduceBytes), fetched: newQuota(quota.FetchBytes), worked: newQuota(quota.RequestPercentage), partitions: newQuota(quota.ControllerMutation)}
 }
 
+// QuotaUsage returns what clients have lately used of the quota with a key.
+func (b *Broker) QuotaUsage(key string) []quota.Usage {
+	q := b.Quotas
+	byKey := map[string]*clientQuota{quota.ProduceBytes: q.produced, quota.FetchBytes: q.fetched, quota.RequestPercentage: q.worked, quota.ControllerMutation: q.partitions}
+	return byKey[key].meters.Usage(b.Now())
+}
+
 // limitOf returns the quota that holds for the client of a request; false: there is none.
 func (q *clientQuota) limitOf(m *metadata.Image, r *listen.Request) (quota.Limit, bool) {
 	if !quota.InForce(m) {

@@ -148,3 +148,15 @@ func TestOnlyADoubtfulChangeWaitsForAMeasurement(t *testing.T) {
 		}
 	}
 }
+
+func TestDetailsGetWhatAScrapeLeaves(t *testing.T) {
+	for _, percent := range []int64{0, 50} {
+		n := newTestNode(Settings{Percent: percent})
+		for taken, want := range map[int64]int64{0: 4 * mib, 31 * mib: mib, 100 * mib: 0} {
+			n.NoteScrape(OfTopics, taken)
+			if got := n.SpareScrapeBytes(); got != want {
+				t.Errorf("%d %%: %d bytes for topics leave %d, want %d", percent, taken, got, want)
+			}
+		}
+	}
+}

@@ -51,3 +51,18 @@ func (l *Ledger) NoteScrape(p ScrapePart, bytes int64) {
 	defer l.mu.Unlock()
 	l.mu.scrapes[p] = scrape{bytes, l.opts.Now()}
 }
+
+// SpareScrapeBytes returns what the parts leave for series that only add detail. These cause no
+// warning when they do not fit. They are limited even where the bound is not enforced, so that an
+// upgrade cannot make a node run out of memory.
+func (l *Ledger) SpareScrapeBytes() int64 {
+	s := l.opts.Settings()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	spare := roomOf(Series, l.opts.MemoryBytes, s, &l.mu.used).bound
+	for _, part := range l.mu.scrapes {
+		spare -= part.bytesAt(l.opts.Now())
+	}
+	// A first scrape does not know yet what the parts take, so it must not borrow all that is free.
+	return min(max(spare, 0), l.opts.MemoryBytes/apartDivisor)
+}

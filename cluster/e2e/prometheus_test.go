@@ -45,6 +45,10 @@ func TestPrometheus(t *testing.T) {
 		}
 	})
 	t.Run("a sound cluster has no alert", p.checkQuiet)
+	t.Run("rules for Kafka have data and are silent", func(t *testing.T) {
+		p.checkKafkaSeries(t)
+		p.expectKafkaAlerts(t)
+	})
 	t.Run("each alert fires for its fault", func(t *testing.T) {
 		for _, name := range p.alertNames {
 			fault, ok := alertFaults[name]
@@ -72,6 +76,7 @@ func TestPrometheus(t *testing.T) {
 		dead := f.others(controller)
 		dead[0].kill()
 		f.expectAlerts(p, "KraftgoBrokerDown", "KraftgoBrokerFenced", "KraftgoPartitionsOffline", "KraftgoPartitionsUnderReplicated", "KraftgoWritesRefused", "KraftgoVotersDown")
+		p.expectKafkaAlerts(t, "BrokerMissing", "Offline", "UnderMinISR", "UnderMinISRCount", "UnderReplicated", "UnderReplicatedCount")
 		// Each attempt to write is refused. The metrics have the counter of these errors only from
 		// the first refusal on. So Prometheus sees the counter rise only with a later refusal, and
 		// the test tries again until the alert fires.
@@ -84,6 +89,7 @@ func TestPrometheus(t *testing.T) {
 		})
 		dead[1].kill() // the last broker has no majority, and gives up being the controller
 		f.expectAlerts(p, "KraftgoNoController")
+		eventually(t, "the rule for Kafka fires too", func() error { return p.checkResult(`ALERTS{alertname="NoController"}`) })
 	})
 }
 
@@ -347,8 +353,8 @@ func startPrometheus(t *testing.T, home string, f *testCluster, faulty map[strin
 	for name, address := range faulty {
 		text += fmt.Sprintf("  - job_name: kraftgo-%s\n    static_configs: [{targets: ['%s']}]\n", name, address)
 	}
-	writeFile(t, config, text)
-	writeFile(t, filepath.Join(dir, "kraftgo-alerts.yml"), regexp.MustCompile(`for: \w+`).ReplaceAllString(alerts, "for: 0s"))
+	writeFile(t, config, text+confluentJob(t, f))
+	writeFile(t, filepath.Join(dir, "kraftgo-alerts.yml"), regexp.MustCompile(`for: \w+`).ReplaceAllString(alerts, "for: 0s")+kafkaRulesText(alerts))
 
 	p := &prometheus{address: port.Reserve(t)}
 	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(alerts, -1) {
@@ -428,7 +434,7 @@ func (p *prometheus) awaitEvaluations(t *testing.T, n int) {
 			if err := p.get("rules", &data); err != nil {
 				return err
 			}
-			if len(data.Groups) != 1 || len(data.Groups[0].Rules) != len(p.alertNames) || data.Groups[0].LastEvaluation == last {
+			if len(data.Groups) != 1 || len(data.Groups[0].Rules) != len(p.alertNames)+len(kafkaRules) || data.Groups[0].LastEvaluation == last {
 				return fmt.Errorf("the groups are %+v", data.Groups)
 			}
 			for _, r := range data.Groups[0].Rules {

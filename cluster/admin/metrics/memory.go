@@ -70,3 +70,12 @@ func keepBusiest(l *bounds.Ledger, topics map[wire.TopicID]*replica.Traffic) {
 		delete(topics, id)
 	}
 }
+
+// spareBytes returns the memory for the series of partitions. Those of quotas get as much.
+func (m *Metrics) spareBytes() int64 {
+	l := m.bounds.Load()
+	if l == nil { // the node is starting
+		return 0
+	}
+	return l.SpareScrapeBytes() / 2
+}

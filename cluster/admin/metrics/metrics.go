@@ -23,12 +23,13 @@ import (
 // Metrics has the metrics of one node, which /metrics returns. The Prometheus client library keeps
 // their values. The counters are looked up once, in New.
 type Metrics struct {
-	Registry                    *prometheus.Registry
-	requests                    map[wire.APIKey]prometheus.Counter
-	observer                    *requestMetrics
-	connections                 *prometheus.GaugeVec
-	ProducedBytes, FetchedBytes prometheus.Counter
-	syncs                       prometheus.Summary
+	Registry                      *prometheus.Registry
+	requests                      map[wire.APIKey]prometheus.Counter
+	observer                      *requestMetrics
+	brokerState                   prometheus.Gauge
+	connections, kafkaConnections *prometheus.GaugeVec
+	ProducedBytes, FetchedBytes   prometheus.Counter
+	syncs                         prometheus.Summary
 
 	history history
 	traffic trafficMetrics // set by AddPartitionMetrics
@@ -45,13 +46,15 @@ func New(keys []wire.APIKey) *Metrics {
 		m.requests[key] = requests.WithLabelValues(message.Name(key))
 	}
 	m.connections = prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "kraftgo_connections", Help: "Open client connections, by listener."}, []string{"listener"})
+	m.kafkaConnections = prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "kafka_server_socket_server_metrics_connection_count", Help: "The same as kraftgo_connections."}, []string{"listener"})
+	m.brokerState = newBrokerState()
 	m.ProducedBytes = prometheus.NewCounter(prometheus.CounterOpts{Name: "kraftgo_produced_bytes_total", Help: "Bytes of record batches appended for producers."})
 	m.FetchedBytes = prometheus.NewCounter(prometheus.CounterOpts{Name: "kraftgo_fetched_bytes_total", Help: "Bytes of records sent to consumers."})
 	m.syncs = prometheus.NewSummary(prometheus.SummaryOpts{
 		Name: "kafka_log_logflushstats_logflushrateandtimems", Help: "Milliseconds that syncs of files in the log directory took; the quantiles are of the last ten minutes. With durability=fsync, producers wait for these syncs.",
 		Objectives: map[float64]float64{.5: .05, .95: .01, .99: .001, .999: .0001},
 	})
-	m.Registry.MustRegister(requests, m.observer, m.connections, m.ProducedBytes, m.FetchedBytes, m.syncs,
+	m.Registry.MustRegister(requests, m.observer, m.connections, m.ProducedBytes, m.FetchedBytes, m.syncs, m.kafkaConnections, m.brokerState, diskTraffic{},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
@@ -76,7 +79,11 @@ func (m *Metrics) ObserveSync(took time.Duration) { m.syncs.Observe(float64(took
 // open.
 func (m *Metrics) ConnectionObserver(listener string) func(open int) {
 	g := m.connections.WithLabelValues(escape.Name(listener))
-	return func(open int) { g.Set(float64(open)) }
+	alias := m.kafkaConnections.WithLabelValues(escape.Name(listener))
+	return func(open int) {
+		g.Set(float64(open))
+		alias.Set(float64(open))
+	}
 }
 
 // AddHashMetrics adds metrics that show whether all brokers have the same metadata. While this

@@ -13,7 +13,7 @@ import (
 // scrape.
 func (m *Metrics) AddPartitionMetrics(partitions *replica.Manager, image func() *metadata.Image) {
 	m.traffic = trafficMetrics{partitions, image, m.bounds.Load}
-	m.Registry.MustRegister(replicaMetrics{partitions}, m.traffic, imageMetrics{image})
+	m.Registry.MustRegister(replicaMetrics{partitions}, m.traffic, imageMetrics{image}, partitionMetrics{partitions, image, m.spareBytes})
 	rate := func(name, help string, throttle func() *replica.Throttle) {
 		m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return throttle().MeasuredByteRate() }))
 	}

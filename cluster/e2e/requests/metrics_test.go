@@ -8,6 +8,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // The metric kraftgo_fetched_bytes_total counts what consumers fetch, and not what followers fetch.
@@ -45,4 +47,22 @@ func TestMetricsOfConsumersAndController(t *testing.T) {
 	if n := countNodes("kafka_controller_kafkacontroller_activecontrollercount 1"); n != 1 {
 		t.Errorf("%d nodes report that they are the controller, want 1", n)
 	}
+}
+
+func TestMetricsOfAThrottledProducer(t *testing.T) {
+	t.Parallel()
+	node := kraftgotest.Start(t, nil)
+	nodetest.CreateTopic(t, node, "t", 1, nil)
+	c := nodetest.Client(t, node, kgo.ClientID("shop"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err := operate.NewClient(c).SetQuotas(t.Context(), operate.QuotaEntity{"client-id": nil}, map[string]float64{"producer_byte_rate": 1000}); err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "the metrics have the producer's rate and wait", func() bool {
+		if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 1100)}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		const labels = `{client_id="shop",user=""}`
+		series := scrapeSeries(t, node)
+		return series["kafka_server_produce_byte_rate"+labels] > 0 && series["kafka_server_produce_throttle_time"+labels] > 0
+	})
 }

@@ -83,6 +83,7 @@ func describeAll(t *testing.T) map[string]description {
 		for parameter := range add.Type().Ins() {
 			arguments = append(arguments, sample(parameter))
 		}
+		*m = metrics.Metrics{}                        // drops the samples of earlier methods
 		m.Registry = prometheus.NewPedanticRegistry() // it refuses metrics that were not described
 		add.Call(arguments)
 		// A pointer stands for a running part of a node, which a sample cannot replace in a scrape.

@@ -92,6 +92,7 @@ type meter struct {
 	level float64 // what may be used now; below 0 if more was used than there was
 	rate  float64 // the rate of the limit when the meter was last filled
 	at    time.Time
+	usage usageHistory
 }
 
 // Spend records that a client has used an amount, and returns how long the client has to wait; 0:
@@ -99,9 +100,14 @@ type meter struct {
 func (m *Meters) Spend(now time.Time, limit Limit, amount float64) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	b := m.fillLocked(now, limit)
-	b.level = m.bounded(b.level-amount, limit.Rate)
-	return m.remainingWait(b)
+	return m.spendLocked(now, m.fillLocked(now, limit), amount)
+}
+
+func (m *Meters) spendLocked(now time.Time, b *meter, amount float64) time.Duration {
+	b.level = m.bounded(b.level-amount, b.rate)
+	wait := m.remainingWait(b)
+	b.usage.record(now, amount, wait)
+	return wait
 }
 
 // SpendUnlessWaiting is Spend for a client that gets nothing while it has to wait. If the client
@@ -111,10 +117,10 @@ func (m *Meters) SpendUnlessWaiting(now time.Time, limit Limit, amount float64) 
 	defer m.mu.Unlock()
 	b := m.fillLocked(now, limit)
 	if wait := m.remainingWait(b); wait > 0 {
+		b.usage.record(now, 0, wait)
 		return wait, false
 	}
-	b.level = m.bounded(b.level-amount, limit.Rate)
-	return m.remainingWait(b), true
+	return m.spendLocked(now, b, amount), true
 }
 
 // WaitTime returns how long a client has to wait at the moment. It records no use.
