@@ -248,7 +248,11 @@ func (c *Client) measureNode(ctx context.Context, id int32) (out NodeReport, ok 
 func (f *findings) assessHealth(o *Observations) {
 	h := AssessHealth(o.Survey, nil, nil)
 	if len(h.Problems) > 0 {
-		f.add(h.Problems[0].Severity, "not-well", NoBroker, "the cluster is not well", h.Problems[0].Text, "'kraftgo cluster health' lists the problems")
+		text := "the cluster is not well"
+		if h.IsUnknown() {
+			text = "the health of the cluster is unknown"
+		}
+		f.add(h.Problems[0].Severity, "not-well", NoBroker, text, h.Problems[0].Text, "'kraftgo cluster health' lists the problems")
 	}
 	for _, n := range h.Notes {
 		if n.Kind == SingleVoter || n.Kind == UpgradePending || n.Kind == VersionsDiffer {
