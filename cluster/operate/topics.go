@@ -250,6 +250,12 @@ func (c *Client) AlterTopic(ctx context.Context, name string, changes []kadm.Alt
 	if _, err := c.Topic(ctx, name); err != nil {
 		return err
 	}
+	if len(changes) > 0 && partitions > 0 {
+		// Otherwise a command that fails could have shortened the retention.
+		if answers, _ := c.admin.ValidateUpdatePartitions(ctx, partitions, name); errors.Is(answers[name].Err, kerr.PolicyViolation) {
+			return WrapAnswer("add partitions to topic "+name, answers[name].Err, answers[name].ErrMessage)
+		}
+	}
 	if len(changes) > 0 {
 		answers, err := c.admin.AlterTopicConfigs(ctx, changes, name)
 		if err != nil {
@@ -264,14 +270,18 @@ func (c *Client) AlterTopic(ctx context.Context, name string, changes []kadm.Alt
 	if partitions == 0 {
 		return nil
 	}
+	doing := "add partitions to topic " + name
+	if len(changes) > 0 {
+		doing = "the settings were changed, but not the partitions: " + doing
+	}
 	answers, err := c.admin.UpdatePartitions(ctx, partitions, name)
 	if err != nil {
-		return WrapError("add partitions to topic "+name, err)
+		return WrapError(doing, err)
 	}
 	if answers[name].Err == nil {
 		c.awaitTopics(ctx, partitions, name)
 	}
-	return WrapAnswer("add partitions to topic "+name, answers[name].Err, answers[name].ErrMessage)
+	return WrapAnswer(doing, answers[name].Err, answers[name].ErrMessage)
 }
 
 // DeleteTopics deletes topics with all their records. It returns for each name why the topic was

@@ -15,7 +15,9 @@ func TestCommandsShowTheRuleOfThePolicy(t *testing.T) {
 	sh.Ends(t, 2, "", "config set broker 1 cluster.topic.policy.max.partitions=0", "only for all brokers")
 	sh.Ends(t, 0, "", "topic create ledger other")
 	sh.Ends(t, 2, "", "topic create single --replicas 1", "min.replication.factor is 3")
-	sh.Ends(t, 2, "", "topic alter other --partitions 3", "max.partitions is 2")
+	sh.Ends(t, 2, "", "topic alter other --partitions 3 --config retention.ms=2h", "max.partitions is 2")
+	sh.Ends(t, 0, "", "config get topic other retention.ms", "604800000")
+	sh.Ends(t, 2, "", "topic alter other --partitions 1 --config retention.ms=2h", "the settings were changed")
 	sh.Ends(t, 2, "", "topic alter other --config backup.enable=false", "rule backup.enable=true")
 	sh.Ends(t, 2, "", "topic delete ledger", "protected has ledger*")
 	const file = "topics: [{name: ledger, delete: true}, {name: single, replicas: 1}, {name: other, partitions: 3, settings: {backup.enable: false}}]"
