@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -133,7 +134,9 @@ func (p Policy) CheckDeletion(topic string) *Refusal {
 		return nil
 	}
 	for _, pattern := range config.SplitList(p.settings.Text(p.image, config.PolicyProtected)) {
-		if matches, _ := path.Match(pattern, topic); matches { // * is the only special character that a pattern can have
+		// Kafka's tools take regular expressions. An operator who writes ledger-.* must not be left without protection.
+		glob := strings.ReplaceAll(pattern, ".*", "*")
+		if matches, _ := path.Match(glob, topic); matches { // * is the only special character that a pattern can have
 			return violation("to delete this topic while %s has %s", config.PolicyProtected, pattern)
 		}
 	}

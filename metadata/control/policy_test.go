@@ -10,7 +10,7 @@ import (
 )
 
 var withPolicy = Settings{Static: map[string]string{
-	config.PolicyMinReplicas: "3", config.PolicyMaxPartitions: "4", config.PolicyProtected: "t, ledger-*",
+	config.PolicyMinReplicas: "3", config.PolicyMaxPartitions: "4", config.PolicyProtected: "t, ledger-*, audit-.*",
 	config.PolicyConfigs: "min.insync.replicas=2..,retention.ms=..1d",
 }}
 
@@ -110,7 +110,7 @@ func TestThePolicyLetsAReassignmentRemoveReplicasOnlyForLackOfBrokers(t *testing
 
 func TestThePolicyProtectsWholeNames(t *testing.T) {
 	policy := withPolicy.Policy(newPolicyState(t, 6, 1, ids(1)).image())
-	for topic, want := range map[string]string{"t": "has t", "t2": "", "ledger-a.b": "has ledger-*", "old-ledger-a": ""} {
+	for topic, want := range map[string]string{"t": "has t", "t2": "", "audit-a": "has audit-.*", "ledger-a.b": "has ledger-*", "old-ledger-a": ""} {
 		wantViolation(t, policy.CheckDeletion(topic), want)
 	}
 }
