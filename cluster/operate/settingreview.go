@@ -37,7 +37,7 @@ func (c *Client) SettingWarnings(ctx context.Context, kind kmsg.ConfigResourceTy
 	for i, change := range changes {
 		k := config.Lookup(scope, change.Name)
 		if change.Name == config.RemoteStorageEnable && change.Value == nil && isKraftgo() {
-			warnings = append(warnings, "a topic stays tiered if "+config.TierNewTopics+" is on or has tiered it; only "+change.Name+"=false ends that")
+			warnings = append(warnings, "if "+config.TierNewTopics+" is on or has tiered the topic, it stays tiered, and this deletes nothing: see 'kraftgo manual tiering#settings'")
 		}
 		if !hasScope || k == nil || change.Value == nil || k.Check(*change.Value) != nil {
 			continue

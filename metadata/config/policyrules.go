@@ -94,7 +94,10 @@ func (r *Rule) parseBound(text string, ifOpen float64) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return r.number(text), r.Key.Check(text)
+	if err := r.Key.Check(text); err != nil {
+		return 0, fmt.Errorf("%w (a range is MIN..MAX)", err)
+	}
+	return r.number(text), nil
 }
 
 func (r *Rule) number(value string) float64 {

@@ -45,20 +45,30 @@ func (p Policy) rules(topic string) []config.Rule {
 	return rules
 }
 
+const violationPrefix = "The topic policy refuses "
+
 func violation(format string, args ...any) *Refusal {
-	return refuse(wire.ErrPolicyViolation, "The topic policy refuses "+format, args...)
+	return refuse(wire.ErrPolicyViolation, violationPrefix+format, args...)
+}
+
+// joinViolations reports both, since most users may not read the policy. Either may be nil.
+func joinViolations(a, b *Refusal) *Refusal {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	return refuse(wire.ErrPolicyViolation, "%.4000s; and %s", strings.TrimSuffix(a.Message, "."), strings.TrimPrefix(b.Message, violationPrefix))
 }
 
 // checkNewTopic judges the defaults of a topic too, or a client could avoid a rule by leaving its setting out. The
 // parameter replicas is the number to which the topic grows.
 func (p Policy) checkNewTopic(topic string, partitions, replicas int, stored map[string]string) *Refusal {
-	refusal := cmp.Or(p.checkReplicas(topic, replicas), p.checkPartitions(topic, partitions))
+	refusal := joinViolations(p.checkReplicas(topic, replicas), p.checkPartitions(topic, partitions))
 	for _, rule := range p.rules(topic) {
 		value, isSet := stored[rule.Key.Name]
 		if !isSet {
 			value = p.defaultOf(rule.Key, replicas)
 		}
-		refusal = cmp.Or(refusal, checkRule(rule, value, isSet))
+		refusal = joinViolations(refusal, checkRule(rule, value, isSet))
 	}
 	return refusal
 }
@@ -105,7 +115,7 @@ func (p Policy) CheckConfigs(r metadata.Resource, records []metadata.Record) (re
 	for _, rule := range p.rules(r.Name) {
 		for _, record := range records {
 			if c, ok := record.(*metadata.ConfigRecord); ok && c.Name == rule.Key.Name {
-				refusal = cmp.Or(refusal, p.checkChange(rule, p.image.Topic(r.Name), c.Value))
+				refusal = joinViolations(refusal, p.checkChange(rule, p.image.Topic(r.Name), c.Value))
 			}
 		}
 	}
