@@ -71,6 +71,7 @@ func TestCheckNamesEachFault(t *testing.T) {
 		"warning producer-above-message: ...topic t...max.message.bytes=9000000'...":                   func(o *Observations) { o.ClientProperties = map[string]string{"max.request.size": "9000000"} },
 		"critical lag-below-wait: ...replica.lag.time.max.ms=30000...":                                 brokers("replica.lag.time.max.ms", "500"),
 		"warning default-min-isr-too-high: ...'kraftgo config set brokers min.insync.replicas=2'":      brokers("min.insync.replicas", "4"),
+		"note tiering-without-bucket: ...--bucket...":                                                  brokers("cluster.tiering.new.topics", "true"),
 		"note default-single-replica: ...": func(o *Observations) {
 			brokers("default.replication.factor", "1")(o)
 			brokers("min.insync.replicas", "1")(o)

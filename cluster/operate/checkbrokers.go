@@ -73,6 +73,10 @@ func (f *findings) assessBrokerSettings(o *Observations, id int32, settings valu
 			fmt.Sprintf("replica.lag.time.max.ms is %d, and a fetch of a follower may wait for replica.fetch.wait.max.ms, which is %d", lag, wait),
 			o.howToSet("replica.lag.time.max.ms=30000")+", its default")
 	}
+	if url := settings[config.BucketURL]; settings[config.TierNewTopics] == "true" && (url == "" || url == config.NoBucket) {
+		add(Note, "tiering-without-bucket", "new topics are not tiered, although "+config.TierNewTopics+" is true",
+			"the broker has no bucket", "start every node with --bucket and --bucket-key-file")
+	}
 	replicas, ok := settings.number("default.replication.factor")
 	if !ok {
 		return
