@@ -44,7 +44,9 @@ type aloneCluster struct {
 
 // A secure cluster runs with a backup in an S3 server, tiering, validation, a mirror, a queue, Kafka
 // Streams and the balancer, under steady load. It begins on the last release, is upgraded, and gets
-// a fourth node. From then on no operator acts, while one lasting fault follows the other.
+// a fourth node, a topic policy, follower fetching, and replication between its three racks through
+// the bucket. A rolling restart loses no record with acks=1.
+// From then on no operator acts, while one lasting fault follows the other.
 //
 // No record is lost or doubled. The health names each fault, and is well between them. The use of
 // memory, goroutines, files, partitions and the bucket levels off. At the end, a restored cluster
@@ -67,8 +69,10 @@ func TestLeftAlone(t *testing.T) {
 	load.awaitProgress()
 
 	c.upgrade(newer)
-	c.addAloneNode(newer)
+	c.addAloneNode(newer, c.replicationBucketArgs()...)
 	c.awaitBalance()
+	load.startBusy()
+	load.restartUnderLeaderAcks()
 	load.useTransactionLogs()
 	load.awaitProgress()
 	c.staysWell(time.Until(c.begin.Add(24 * percent)))
@@ -96,7 +100,10 @@ func TestLeftAlone(t *testing.T) {
 		}
 	}
 
+	c.awaitBucketReplication()
 	load.finish()
+	c.mustCommand(c.admin, "topic", "compare", busyTopic)
+	c.mustCommand(c.admin, "topic", "delete", busyTopic) // the backup lacks it
 	c.restoreAndCompare(load)
 }
 
@@ -142,7 +149,7 @@ func (c *aloneCluster) nodeArgs() []string {
 }
 
 // addAloneNode starts the next node on a new disk.
-func (c *aloneCluster) addAloneNode(program string) {
+func (c *aloneCluster) addAloneNode(program string, args ...string) {
 	t := c.t
 	image, mount, err := newDisk(t, "3G")
 	if err != nil {
@@ -154,7 +161,8 @@ func (c *aloneCluster) addAloneNode(program string) {
 	}
 	t.Cleanup(func() { log.Close() })
 	p := &process{t: t, program: program, dir: filepath.Join(mount, "data"), commandPrefix: s3Writer.commandPrefix(), stderrCopy: log}
-	p.args = append(c.nodeArgs(), "--bucket", s3Address(c.proxy.Address, "cluster"))
+	p.args = append(c.nodeArgs(), "--bucket", s3Address(c.proxy.Address, "cluster"), "--rack", zoneOf(len(c.nodes)))
+	p.args = append(p.args, args...)
 	if len(c.nodes) == 0 {
 		p.startNew("init", "--secure")
 	} else {
@@ -170,6 +178,7 @@ func (c *aloneCluster) upgrade(program string) {
 	for _, p := range c.nodes {
 		p.stop()
 		p.program = program
+		p.args = append(p.args, c.replicationBucketArgs()...)
 		p.restart()
 		c.awaitWell()
 	}
@@ -177,6 +186,9 @@ func (c *aloneCluster) upgrade(program string) {
 	c.mustCommand(c.admin, "config", "set", "brokers", "min.insync.replicas=2", "cluster.slow.aside.enable=true", "cluster.memory.percent=50")
 	// The nodes share the machine's memory, so the flood must meet a bound long before half of it.
 	c.mustCommand(c.admin, "config", "set", "brokers", fmt.Sprint("cluster.memory.transactions.bytes=", 1<<20))
+	c.mustCommand(c.admin, "config", "set", "brokers", "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
+	c.mustCommand(c.admin, "config", "set", "brokers", "cluster.topic.policy.min.replication.factor=3", "cluster.topic.policy.max.partitions=12",
+		"cluster.topic.policy.configs=min.insync.replicas=2..", "cluster.topic.policy.protected="+coldTopic)
 	c.logf("the upgrade is finalized")
 }
 

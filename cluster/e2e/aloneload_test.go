@@ -65,7 +65,7 @@ func (l *aloneLoad) createNumbered(as clientConfig, topic string, settings ...st
 func (l *aloneLoad) startNumbered(to clientConfig, topic string, interval time.Duration) {
 	awaitTopics(l.t, l.client, topic)
 	l.writers[topic] = startNumberedWriter(l.t, to, topic, interval)
-	l.followers[topic] = followTopic(l.t, l.clients, topic, checkNumbered(l.t.Context(), 0))
+	l.followers[topic] = followTopic(l.t, l.clients, topic, checkNumbered(l.t.Context(), 0), kgo.Rack(zoneOf(len(l.writers))))
 }
 
 func (l *aloneLoad) startTiered() {
