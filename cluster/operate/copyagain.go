@@ -174,7 +174,9 @@ func (r *copyRun) execute(ctx context.Context) error {
 // progress on to report, unless that is nil.
 func (r *copyRun) assign(ctx context.Context, replicas []int32, report func(Event)) error {
 	elsewhere := false
-	err := r.client.MoveReplicas(ctx, []Assignment{{r.at.Topic, r.at.Partition, replicas}}, MoveOptions{Wait: true, isRepair: true}, func(e Event) {
+	// Only the removal is exempt from the topic policy, which lets the topic grow again afterwards.
+	options := MoveOptions{Wait: true, isRepair: len(replicas) < len(r.before.Replicas)}
+	err := r.client.MoveReplicas(ctx, []Assignment{{r.at.Topic, r.at.Partition, replicas}}, options, func(e Event) {
 		switch e := e.(type) {
 		case MoveProgress:
 			if report != nil {

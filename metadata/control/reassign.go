@@ -48,7 +48,7 @@ func Reassign(m *metadata.Image, policy Policy, list []Reassignment, keepFactor 
 		}
 		return nil
 	})
-	return append(records, planTargetReplicas(m, policy, list, refusals)...), refusals
+	return append(records, planTargetReplicas(m, policy, usableBrokers, list, refusals)...), refusals
 }
 
 // planTargetReplicas plans changes of [metadata.Topic.TargetReplicas] for the topics of accepted
@@ -58,7 +58,7 @@ func Reassign(m *metadata.Image, policy Policy, list []Reassignment, keepFactor 
 // itself. The exception is an internal topic that loses replicas only because there are too few
 // brokers, for example when one of three brokers is removed. Its target number is the old number of
 // replicas, so that it gets them back when there are brokers for them. Any other topic gets back as many as the policy demands.
-func planTargetReplicas(m *metadata.Image, policy Policy, list []Reassignment, refusals []*Refusal) []metadata.Record {
+func planTargetReplicas(m *metadata.Image, policy Policy, usableBrokers int, list []Reassignment, refusals []*Refusal) []metadata.Record {
 	var topics []*metadata.Topic
 	targetCounts := map[wire.TopicID]int16{}
 	demanded := map[wire.TopicID]int16{} // by the policy
@@ -76,6 +76,10 @@ func planTargetReplicas(m *metadata.Image, policy Policy, list []Reassignment, r
 		demanded[t.ID] = max(demanded[t.ID], min(int16(least), t.TargetReplicas))
 		if kept := min(least, len(had)); len(q.Replicas) < kept {
 			demanded[t.ID] = max(demanded[t.ID], int16(kept))
+		}
+		// A repair has removed the target with the replica that it now adds again.
+		if count := len(q.Replicas); count > len(had) && count < least && count >= usableBrokers {
+			demanded[t.ID] = int16(least)
 		}
 		targetCount := int16(0)
 		if InternalTopic(t.Name) && limitedByBrokers(m, had, q.Replicas) {
