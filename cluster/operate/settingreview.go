@@ -37,7 +37,8 @@ func (c *Client) SettingWarnings(ctx context.Context, kind kmsg.ConfigResourceTy
 	for i, change := range changes {
 		k := config.Lookup(scope, change.Name)
 		if change.Name == config.RemoteStorageEnable && change.Value == nil && isKraftgo() {
-			warnings = append(warnings, "if "+config.TierNewTopics+" is on or has tiered the topic, it stays tiered, and this deletes nothing: see 'kraftgo manual tiering#settings'")
+			// The result depends on the release of the controller, and on the level at which the topic was tiered.
+			warnings = append(warnings, "without "+change.Name+", a tiered topic either stays tiered by default, or loses its tiered records; set it to true or false to choose")
 		}
 		if !hasScope || k == nil || change.Value == nil || k.Check(*change.Value) != nil {
 			continue
