@@ -76,32 +76,6 @@ func TestSourceFoldersLeavesOutDataAndBinaries(t *testing.T) {
 // manual is the folder of the manual's pages, from the top of the tree.
 const manual = "cmd/kraftgo/manual"
 
-// The README lists all pages of the manual. Beside the name of each page, it repeats the summary
-// that stands below the page's title.
-func TestReadmeListsTheManual(t *testing.T) {
-	listed := map[string]string{}
-	for _, m := range regexp.MustCompile(`(?m)^\| \[([a-z-]+)\]\(`+manual+`/([a-z-]+)\.md\) \| (.*) \|$`).FindAllStringSubmatch(read(t, "README.md"), -1) {
-		if m[1] != m[2] {
-			t.Errorf("README.md has the name %s for a link to the page %s.md, want the same name", m[1], m[2])
-		}
-		listed[m[2]+".md"] = m[3]
-	}
-	names, err := fs.Glob(os.DirFS(filepath.Join(root, manual)), "*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range names {
-		lines := strings.SplitN(read(t, path.Join(manual, file)), "\n", 4)
-		if summary := listed[file]; summary != lines[2] {
-			t.Errorf("README.md has the summary %q for the manual's page %s, want the summary on the page itself: %q", summary, file, lines[2])
-		}
-		delete(listed, file)
-	}
-	if len(listed) > 0 {
-		t.Errorf("README.md lists pages that do not exist: %v", listed)
-	}
-}
-
 // read returns the text of a file. The parameter name is the path of the file from the top of the
 // tree.
 func read(t *testing.T, name string) string {

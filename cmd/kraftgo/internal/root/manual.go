@@ -12,18 +12,35 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/manual"
 )
 
-// manualPages are the names of the pages, in the order in which a reader needs them.
-var manualPages = []string{
-	"tutorial", "guarantees", "console", "transactions", "install", "containers", "kubernetes", "load-balancer", "production", "cloud", "operations", "upgrading", "apply", "policies", "balancing", "groups", "streams", "queues",
-	"schemas", "repair", "conditions", "full-disks", "slow-nodes", "clocks", "limits", "monitoring", "troubleshooting", "backup", "tiering", "mirrors", "security", "providers", "securing", "certificates",
-	"clients", "configuration", "commands", "settings", "metrics", "glossary", "kafka-differences", "kafka-migration", "benchmarks", "architecture", "extending", "testing", "contributing",
+// manualChapters has the names of the pages, in the order in which a reader needs them.
+var manualChapters = []struct{ title, pages string }{
+	{"Start", "tutorial guarantees install containers kubernetes"},
+	{"Operate", "production cloud configuration load-balancer operations upgrading apply policies balancing console"},
+	{"Monitor and repair", "repair conditions full-disks slow-nodes clocks limits monitoring troubleshooting"},
+	{"Back up and copy", "backup tiering mirrors"},
+	{"Secure", "security providers securing certificates"},
+	{"Develop applications", "clients groups transactions streams queues schemas"},
+	{"Look up", "commands settings metrics glossary"},
+	{"Compare and migrate", "kafka-differences kafka-migration benchmarks"},
+	{"Contribute", "architecture extending testing contributing"},
 }
+
+// indexPage is generated from manualChapters.
+const indexPage = "index"
+
+// manualPages are the names of all pages.
+var manualPages = func() (names []string) {
+	for _, chapter := range manualChapters {
+		names = append(names, strings.Fields(chapter.pages)...)
+	}
+	return append(names, indexPage)
+}()
 
 func manualCommand() *cli.Command {
 	return &cli.Command{
 		Name: "manual", Usage: "list the pages of the manual, print one, or search them", UsageText: "kraftgo manual [PAGE[#SECTION] | --search WORD]",
 		Description: cmdline.Example("  kraftgo manual\n  kraftgo manual operations | less\n  kraftgo manual --search failover\n  kraftgo manual repair#failover") +
-			"\n\nThe pages are part of the program, so they describe the version that you run.\nThey are Markdown, with tables that fit into a terminal.",
+			"\n\nThe pages are part of the binary, so they describe the version that you run.\nThey are Markdown, with tables that fit into a terminal.",
 		Flags: []cli.Flag{&cli.StringFlag{Name: "search", Usage: "list the sections that have this `WORD` or phrase, the best first"}},
 		Action: func(c *cli.Context) error {
 			text, err := manualText(c)

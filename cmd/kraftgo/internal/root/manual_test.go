@@ -29,6 +29,18 @@ func TestCommandReference(t *testing.T) {
 	reference.Check(t, "../../manual/commands.md", commandReference())
 }
 
+func TestIndexReference(t *testing.T) {
+	t.Parallel()
+	page := "# Index\n\nAll pages of the manual, by subject.\n"
+	for _, chapter := range manualChapters {
+		page += "\n## " + chapter.title + "\n\n| page | subject |\n|---|---|\n"
+		for name := range strings.FieldsSeq(chapter.pages) {
+			page += fmt.Sprintf("| [%s](%[1]s.md) | %s |\n", name, manualSummary(name))
+		}
+	}
+	reference.Check(t, "../../manual/index.md", page)
+}
+
 // commandReference returns the text of the manual's page of commands.
 func commandReference() string {
 	var out strings.Builder
