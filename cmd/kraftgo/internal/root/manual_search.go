@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // manualSection is the text of a page from one heading to the next.
@@ -19,6 +20,7 @@ type manualSection struct {
 var (
 	headingLine = regexp.MustCompile(`^(#+) (.*)\n$`)
 	notInAnchor = regexp.MustCompile(`[^a-z0-9 _-]`)
+	innerHyphen = regexp.MustCompile(`\b-\b`)
 	linkTarget  = regexp.MustCompile(`\]\([^)\s]+\)`)
 )
 
@@ -64,30 +66,63 @@ func manualSectionText(page, anchor string) (string, error) {
 }
 
 // searchForm returns text as it is compared: in lower case, without the marks of Markdown and the
-// targets of links, and with one blank between words.
+// targets of links, and with one blank between words, also in "exactly-once".
 func searchForm(text string) string {
 	text = linkTarget.ReplaceAllString(text, "")
+	text = innerHyphen.ReplaceAllString(text, " ")
 	return strings.ToLower(strings.Join(strings.Fields(strings.NewReplacer("`", "", "**", "", "[", "").Replace(text)), " "))
 }
 
-// searchManual returns the sections that contain a phrase. Those with the phrase in their heading
-// come first, in the order of the manual. The others follow by how often they have it.
+// searchManual returns the sections that have a phrase as whole words, and then those in which a word only begins
+// with it. It looks inside of words only if there are none, or OOM would find "room".
 func searchManual(phrase string) []manualSection {
-	phrase = searchForm(phrase)
+	const boundary = `(?:^|$|[^a-z0-9])`
+	literal := regexp.QuoteMeta(searchForm(phrase))
+	sections := sectionsWith(regexp.MustCompile(boundary + literal + "s?" + boundary))
+	for _, s := range sectionsWith(regexp.MustCompile(boundary + literal)) {
+		if !slices.Contains(sections, s) {
+			sections = append(sections, s)
+		}
+	}
+	if len(sections) == 0 {
+		return sectionsWith(regexp.MustCompile(literal))
+	}
+	return sections
+}
+
+// searchedSection is a section with its texts in searchForm.
+type searchedSection struct {
+	section       manualSection
+	heading, text string
+}
+
+var searchedSections = sync.OnceValue(func() (out []searchedSection) {
+	for _, page := range manualPages {
+		if page == indexPage {
+			continue // it only repeats the summaries
+		}
+		for _, s := range manualSections(page) {
+			out = append(out, searchedSection{s, searchForm(s.heading), searchForm(s.text)})
+		}
+	}
+	return out
+})
+
+// sectionsWith returns the sections that match. Those with a match in their heading come first, in the
+// order of the manual. The others follow by their number of matches.
+func sectionsWith(pattern *regexp.Regexp) []manualSection {
 	type match struct {
 		section manualSection
 		score   int
 	}
 	const headingScore = 1 << 20 // more than any number of occurrences
 	var matches []match
-	for _, page := range manualPages {
-		for _, s := range manualSections(page) {
-			switch count := strings.Count(searchForm(s.text), phrase); {
-			case strings.Contains(searchForm(s.heading), phrase):
-				matches = append(matches, match{s, headingScore})
-			case count > 0:
-				matches = append(matches, match{s, count})
-			}
+	for _, s := range searchedSections() {
+		switch count := len(pattern.FindAllStringIndex(s.text, -1)); {
+		case pattern.MatchString(s.heading):
+			matches = append(matches, match{s.section, headingScore})
+		case count > 0:
+			matches = append(matches, match{s.section, count})
 		}
 	}
 	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.score, a.score) })

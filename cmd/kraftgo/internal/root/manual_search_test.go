@@ -1,6 +1,7 @@
 package root
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,13 +38,29 @@ func TestSearchFindsTheRightSection(t *testing.T) {
 		if got := strings.Fields(out)[0]; got != want {
 			t.Errorf("--search %s finds %s first, want %s", phrase, got, want)
 		}
-		if text := sh.Must(t, "", "manual", want); !strings.Contains(searchForm(text), strings.ToLower(phrase)) {
+		if text := sh.Must(t, "", "manual", want); !strings.Contains(searchForm(text), searchForm(phrase)) {
 			t.Errorf("'kraftgo manual %s' does not have %q:\n%s", want, phrase, text)
 		}
 	}
 	sh.Fails(t, 1, "no section of the manual has", "manual", "--search", "xyzzy(")
 	sh.Fails(t, 1, "want a word", "manual", "--search", " ")
 	sh.Fails(t, 1, "has no section", "manual", "repair#\xff(")
+}
+
+func TestSearchLooksInsideOfWordsOnlyAsALastResort(t *testing.T) {
+	t.Parallel()
+	word := regexp.MustCompile(`[^a-z]rack`)
+	for _, s := range searchManual("rack") {
+		if !word.MatchString(searchForm(s.text)) {
+			t.Errorf("rack finds %s, which has it only inside of a word", s.address())
+		}
+	}
+	if len(searchManual("underreplicated")) == 0 || len(searchManual("ermissio")) == 0 {
+		t.Error("a part of a word finds nothing")
+	}
+	if len(searchManual("\xff(")) > 0 {
+		t.Error("invalid text finds a section")
+	}
 }
 
 // A section is printed with its subsections, and ends before the next section.
