@@ -38,7 +38,7 @@ var roles = [roleCount]struct{ name, meaning string }{
 func TestConditionsReference(t *testing.T) {
 	page := `# Broker conditions
 
-What a broker still does while something is wrong with it, made from the program itself.
+What a broker still does while something is wrong with it, generated from the code.
 
 The metadata gives each broker a set of conditions, which is empty for a healthy one. In the table, "last" stands for
 "as a last resort". Of several conditions the strictest counts, and among last resorts the upper rows are preferred.

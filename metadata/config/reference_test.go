@@ -18,7 +18,7 @@ import (
 // settingsIntroduction has ~ for the backticks of Markdown.
 const settingsIntroduction = `# Settings
 
-Every setting with its default, made from the program itself.
+Every setting with its default, generated from the code.
 
 [Configuration](configuration.md) says how to give settings, and ~kraftgo config reference WORD~ prints those
 with a word. Quotas are in [security](security.md#users-acls-and-quotas).
@@ -29,7 +29,7 @@ with a word. Quotas are in [security](security.md#users-acls-and-quotas).
 | live | ~kraftgo config set~ or an admin client can change it while the cluster runs. |
 | restart | A node reads it only when it starts. |
 | per listener | ~listener.name.NAME.SETTING~ gives one listener a value of its own. |
-| new clusters | A cluster that this version founds has this default in place of the other one. |
+| new clusters | A cluster that this version creates has this default in place of the other one. |
 
 A short has 16 bits, an int 32 and a long 64. A list has commas between its elements.
 `
@@ -40,6 +40,7 @@ func TestSettingsReference(t *testing.T) {
 	page += "\n## Nodes and the cluster\n" + reference.Sections("###", entriesInForce(config.Broker), func(name string) string {
 		return strings.SplitAfter(name, ".")[0]
 	})
+	page += "\n## Settings that need a restart\n\n" + reference.Entry("A node reads these only when it starts:", strings.Join(staticNames(), ", ")+".")
 	page += "\n## Settings of a topic\n\n" + joinSorted(entriesInForce(config.Topic))
 	page += "\n## Settings of a group\n\nThe settings of nodes with `min` and `max` in their names narrow these ranges.\n\n" + joinSorted(entriesInForce(config.Group))
 	page += "\n## Settings of a subscription to client metrics\n\n" + joinSorted(entriesInForce(config.ClientMetrics))
@@ -87,6 +88,15 @@ func entriesInForce(scope config.Scope) map[string]string {
 		entries[k.Name] = reference.Entry(head, strings.TrimSuffix(k.Doc, ownMark))
 	}
 	return entries
+}
+
+func staticNames() (names []string) {
+	for _, k := range config.All(config.Broker) {
+		if k.Support == config.InForce && k.Dynamic == config.ReadOnly {
+			names = append(names, code(k.Name))
+		}
+	}
+	return names
 }
 
 func validValues(k *config.Key) string {

@@ -22,7 +22,7 @@ import (
 // metricsIntroduction has ~ for the backticks of Markdown.
 const metricsIntroduction = `# Metrics
 
-Every metric with its labels, made from the program itself.
+Every metric with its labels, generated from the code.
 
 Each node serves these at ~/metrics~ of its admin listener. [Monitoring](monitoring.md#metrics) shows how to
 scrape them, and has the alerts. The metrics of a feature, such as the backup, a mirror or TLS, may be absent

@@ -46,7 +46,7 @@ func commandReference() string {
 	var out strings.Builder
 	out.WriteString(`# Commands
 
-Every command with its flags and an example, made from the program itself.
+Every command with its flags and an example, generated from the code.
 
 ` + "`--help` of a command prints the same" + `. Flags may stand before or behind other words; words behind ` + "`--`" + ` are no flags.
 
