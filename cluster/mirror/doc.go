@@ -32,6 +32,8 @@
 //
 // The offsets of groups are copied only after the records that the source had when they were read (snapshot.go).
 //
+// The controller has the coordinators commit these offsets, up to the high watermarks here.
+//
 // # Cut-over and failover
 //
 //	following --> frozen --> writable (cut-over)

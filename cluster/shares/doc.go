@@ -8,6 +8,9 @@
 // committed. A group has one call at a time, for all its partitions on this broker. So the requests that
 // come meanwhile share the next call, and its sync.
 //
+// To acquire records, the leader reads only the headers of their batches. The locks begin when the
+// state is committed. Dead letters are written after the response.
+//
 // # What if
 //
 //   - another broker leads the partition: it opens the state, and gets a new token. Calls with the old

@@ -4,4 +4,51 @@
 //
 // TestSimulatedMetadata runs nodes without partitions. TestSimulatedClusters adds partitions, real
 // clients, an operator and a mirror, and needs the build tag synctests.
+//
+// # Seeds and faults
+//
+// Half of the seeds have the default timeouts, and a third have min.insync.replicas unset or 1. In
+// that third no bit flips, since the corrupt replica could be the only one with an acknowledged
+// record. Seeds also have racks, round trips of up to 150 ms between nodes and 600 ms to clients,
+// topics with one replica and acks=1, and an upgrade that is finalized during the faults.
+//
+//   - Connections are refused or dropped in one direction while the process lives, and names are stale.
+//   - The metadata reaches one broker late, and a node may start without its coordinators' store.
+//   - A supervisor stops or wipes one node after the other whenever the probes allow it. That must
+//     never lose the quorum or a record.
+//   - After a "power cut" of all nodes, a minority stays silent. The others must lead each synced
+//     partition of which they have an eligible replica.
+//   - With "older copy", all nodes stop, and one returns with its logs and vote of some seconds before.
+//   - Nodes have a "slow disk", a "hung disk" or a "lossy link", and with "storage stalls" all disks
+//     hang. The cluster must be unhealthy when a writer has waited for 30 s, and must become healthy
+//     after the last fault.
+//   - The write-ahead log is never delayed, so some seeds have none ("no WAL"). Its writes can
+//     overtake each other, and the fault "power" tears one of them.
+//
+// # Features
+//
+// SIM_MENU gives all seeds the faults and features that it names. Without it:
+//
+//   - "clocks" is in a third of the seeds. The clocks of a minority step by up to 30 days, and stay
+//     skewed across restarts.
+//   - "backup" is in half of the seeds. The bucket fails, hangs, answers late and flips bits. Every
+//     consistent restore point must have what was acknowledged before its time and nothing later, and
+//     two are restored to clusters of one to four nodes. Meanwhile topics are deleted and undeleted,
+//     restore points are marked and copied from, clocks jump, and nodes are killed between their
+//     requests to the bucket. Separately, 'go test -tags explore ./cluster/backup' visits all states
+//     of two small models: of the instant of a restore point, and of commits and sweeps.
+//   - "mirror" is in a quarter of the seeds. A second cluster with its own faults mirrors all topics,
+//     and ends with a cut-over or failover. Its source goes silent, throttles, denies and elects
+//     uncleanly, and runs a pipeline whose input and output are both mirrored. A cut-over must have
+//     every record, key and offset, and a failover may skip no input without a warning.
+//   - "schemas" is in all seeds. Clients register and delete schemas, and write to a topic that
+//     validates. No id may have two meanings, and every broker must serve what was acknowledged, also
+//     after a cut-over and a restore.
+//
+// # Histories
+//
+// 'just sim-histories' starts clusters from stale snapshots, adopts their buckets, replaces the only
+// replicas of partitions and recovers quorums, and compares every record. It also trims partitions
+// before one node returns from a snapshot, removes the first local segments, and keeps transactions
+// open across a replacement.
 package simnodes

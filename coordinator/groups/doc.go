@@ -19,6 +19,12 @@
 // The partition's leader sends that record ([Coordinator.StoreShares]). Since it lies beside the group, a
 // reset or a deletion needs only one shard.
 //
+// # Heartbeats
+//
+// To confirm its leadership for all heartbeats together, a broker calls each other broker at most twice
+// per second. A client's library is recognized by its name in ApiVersions: that of librdkafka contains
+// "rdkafka" or begins with "confluent-kafka-".
+//
 // # What if
 //
 // Package shard says what happens when this broker begins or ceases to lead a partition, when an

@@ -12,6 +12,10 @@
 // leaders of the partitions, in one request for each broker at a time. It tries again until a
 // partition has its marker, or does not exist any more.
 //
+// The outcome is final once its record is committed. When a leader has appended the marker
+// (cluster/api/markers.go), the last stable offset can advance. In __consumer_offsets, the marker
+// commits or drops the pending offsets. ACLs are checked beforehand, in cluster/api/transactions.go.
+//
 // # Speed
 //
 // A client begins its next transaction as soon as the last one is decided, while markers are still

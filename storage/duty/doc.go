@@ -8,6 +8,10 @@
 //		w.Rest()                 // nothing is due
 //	}
 //
+// The board is only in memory. A pure function decides from it which tasks keep failing or are overdue.
+// Package operate reads it from each broker, as the value kraftgo.duties of DescribeConfigs. That value
+// includes the description of each task, so a client can also show the tasks of a newer broker.
+//
 // What if:
 //   - one part fails while others succeed? Only a success of the same part ends its failure.
 //   - the work is no longer this node's? The worker's context ends, and its failures with it.

@@ -32,6 +32,9 @@
 // Rules 1 to 4 keep every copy right, whatever value RemovedBelow has. Rule 5 makes sure that an
 // assigned replica need not begin again, and can repair a single segment from any other one.
 //
+// For rule 5, followers report their CleanedTo with their fetches, and the leader returns RemovedBelow
+// in the description.
+//
 // # What if
 //
 //   - the source sends no description, as before level 3 of kraftgo.version: the receiver cannot

@@ -4,6 +4,10 @@
 //
 //	request -> guard (host, origin) -> session (cookie, or anonymous) -> page or change
 //
+// In a node, that client connects to each broker's internal listener, and names a client listener and the
+// browser's address (cluster/console.go). The broker serves the connection as one of that listener, from
+// that address, with its authentication, ACLs and quotas.
+//
 // Code names pages by paths from the root. Templates and redirects put the base of a session with a cookie
 // before them: see cookie.go. Behind a proxy, the path of the public URL comes first: see publicurl.go.
 // A request whose session is at another node goes there: see relay.go.

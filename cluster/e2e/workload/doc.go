@@ -19,12 +19,20 @@
 //     partitions up on some brokers, and the balancer spreads them again (balance.go).
 //   - Bits flip in the files of logs (damage.go).
 //
+// A compacted topic loses its tombstones and markers after 200 ms, and each broker rolls and cleans its
+// logs at a different rate. Records also expire by age. Replicas are also reassigned away from a broker
+// that is down, and back to it. Bits flip anywhere in a batch, including its base offset and length,
+// and in the coordinators' topics. Some brokers have a slow scrubber.
+//
 // # What is checked
 //
 // The model (model.go) has every record that was sent, with what is known of its outcome. A reader
 // for each broker (reader.go) fetches all replicas of that broker again and again, leaders and
 // followers, as a read_committed consumer does. Each result is checked against the rules in
 // rules.go. [Workload.Finish] checks those that hold only after the faults have ended (finish.go).
+//
+// A replica is not read while its files have a flipped bit, since a broker does not check what it sends
+// to consumers.
 //
 // # How to add a feature
 //

@@ -13,6 +13,11 @@
 // after the end closes the connection. If the token has given groups to the client, the connection
 // closes when the token expires, so that no waiting request outlasts the membership.
 //
+// Package listen does the TLS handshake first, with the keys of package tlskeys. With mTLS, the
+// certificate gives the principal. Package sasl has the mechanisms, whose SCRAM credentials and
+// delegation tokens come from the broker's metadata image. For each later request, package api
+// authorizes the principal with package auth, and package quota says how long the client must wait.
+//
 // # What if
 //
 //   - a client sends any other request before it is authenticated: the connection closes, with a

@@ -6,6 +6,9 @@
 // compares a State with a cluster, and has the brokers validate the changes without making them.
 // [Client.Apply] makes the changes of a plan that has no refusals.
 //
+// Plan also tries the passwords, and uses the rules of package auth to see whether the caller keeps its
+// permissions. Apply sends the changes in batches.
+//
 // # What if
 //
 //   - a file has a mistake: Load returns [Problems], each with its line;

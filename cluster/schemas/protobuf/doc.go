@@ -21,6 +21,13 @@
 // map<> of a text stays where it is, since its writers disagree. This is the one case in which a
 // text and its descriptor can be printed differently.
 //
+// No printed form can make that text unambiguous. Go gets its id for either order of its file, and
+// JavaScript with use.latest.version writes the same bytes for one message as Go does for another.
+//
+// Python and JavaScript send descriptors, and name themselves in the header Confluent-Client-Version.
+// Without it, a descriptor counts as Python's if it has no json_name, and otherwise as a text with
+// map<>. In the registry, a descriptor also finds the text with map<>. Java's text does not.
+//
 // The normalized form also sorts imports, fields, enum values and reserved numbers and names, and
 // has the options in the order of their names.
 //
