@@ -15,4 +15,9 @@
 //     digit. If they differ before that, they get half of the reserve. The rest is for other addresses;
 //   - the node has far more than its bound, as after a restart with less memory: all of it is loaded.
 //     A kind that takes little still has room for modest clients.
+//
+// # Admission to the reserve
+//
+// The reserve is 1/8 of the limit. A client is admitted if its recent requests add up to less than
+// 1/16 of the free reserve. A request counts half after ten minutes.
 package bounds

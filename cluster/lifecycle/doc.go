@@ -83,4 +83,23 @@
 //   - a broker shuts down: it keeps serving until the brokers that take over its leaderships know
 //     of them, for at most 0.7 s;
 //   - a broker shuts down while no controller answers: it waits for 1.5 s, and stops.
+//
+// # Timing of a controller's failure
+//
+// The controller's own broker acts as a partition leader only for 1.7 s after most voters last
+// answered it, so the next controller fences it 1.7 s after the election. It waits 2.5 s if the
+// silent controller had its role for only a few seconds, or if the first election failed.
+//
+// The controller and the other voters call each broker before it is unfenced. The controller
+// repeats that call every two seconds.
+//
+// # Stale snapshots
+//
+// A replica that returns after an election is compared with the leader, and is not eligible until
+// it has caught up. A leader that is elected while a replica is away skips 100 leader epochs, so
+// that their logs cannot be confused. A voter that has just started votes only for a node whose
+// metadata is as new as that of the other voters that it reaches.
+//
+// From feature level 6, the most trimmed of otherwise equal logs is elected. A log start that may
+// come from lost files, a lost tier or one node's retention flags does not count as a trim.
 package lifecycle

@@ -64,4 +64,10 @@
 //
 // Only two API keys have a special meaning here: that of Produce has its own limit, and that of
 // ApiVersions is accepted in any version. The package knows no topics.
+//
+// # Order of expensive work
+//
+// When the clients of an address have waited for half a second, three of four turns go to its
+// newest ones, which are the least likely to give up. A client that has disconnected is skipped,
+// unless it produces with acks=0. A slow or silent client delays no other.
 package listen

@@ -18,4 +18,10 @@
 //     it has. Otherwise the node stops;
 //   - the metadata was recovered from a single node, or comes from a stale snapshot of a voter, and
 //     may not have known all topics: replicas that it does not know are kept under another name.
+//
+// # Proof for the deletion of an unassigned replica
+//
+// From feature level 6, each log directory stores a position in the metadata's history, which the
+// cluster's history must include. Below that level, the node must receive the change that deleted
+// or moved the replica. Without that proof, the replica is quarantined.
 package placement

@@ -48,4 +48,11 @@
 // The lock and the manifest are kraftgo's own. In a directory that Apache Kafka wrote, Open finds
 // no manifest, and so no replicas. The caller then adds each replica with [Disk.Add], which takes
 // the recovery points from Kafka's checkpoint files.
+//
+// # Repair of corruption
+//
+// The scrubber verifies checksums, offsets, leader epochs and indexes. A segment is checked again
+// before it is replaced or reported. An active segment is closed first, and replaced after the next
+// checkpoint. If the other replica has removed tombstones that this one needs, the earlier segments
+// are copied too, so that no deleted key reappears.
 package disk
