@@ -52,7 +52,8 @@
 // The founder commits all metadata but the topics, with a note about the restore. While that note exists,
 // every node stays in its start, and is fenced. The controller places the replicas when enough nodes have
 // joined, and each node fills its own from the bucket. When all have, the replicas become eligible, and the
-// nodes go on as after a power cut.
+// nodes go on as after a power cut. A node downloads in parallel even within one partition. A download has
+// no deadline while bytes arrive, and one that is resumed does not disturb the others.
 //
 // A restore that is told to skip damage fills each gap with abort markers and batches without records. Each broker
 // finds the gaps of its own replicas, and the controller ends the restore only if those of each partition agree.
@@ -79,6 +80,8 @@
 // After an election that may lose records, the metadata lets a tiered partition wait. The controller asks its leader
 // until that has taken from the bucket what continues its log, and then ends the wait with a new leader epoch.
 // Before that, the coordinators abort the transactions that have the partition, since these may have lost records.
+// The leader compares its log with the point by the checksums of the batches. Before it gives up a local file,
+// it reads all records of that file from the bucket.
 //
 // # What if
 //
