@@ -30,6 +30,14 @@ func TestSearchFindsTheRightSection(t *testing.T) {
 		"follower fetch":        "clients#reading-from-the-nearest-replica",
 		"no effect":             "settings#accepted-but-with-no-effect",
 		"kraftgo_mirror_paused": "metrics#kraftgo_mirror",
+		"exactly once":          "transactions#exactly-once-processing",
+		"leader election":       "repair#leader-election",
+		"rack awareness":        "balancing#rack-awareness",
+		"high availability":     "production#high-availability",
+		"graceful shutdown":     "operations#graceful-shutdown",
+		"clock skew":            "clocks#clock-skew",
+		"split-brain":           "repair#split-brain",
+		"OOM":                   "limits#running-out-of-memory-oom",
 		"disaster":              "backup#restore-a-cluster",
 		"point-in-time":         "backup#point-in-time-recovery",
 		"super users may do":    "security#authorization-acls",
@@ -86,6 +94,16 @@ func TestReleasedLinksToOperationsWork(t *testing.T) {
 	}
 	if got := sh.Must(t, "", "manual", "operations#who-may-do-what"); !strings.HasPrefix(got, "## Authorization") {
 		t.Errorf("got\n%s\nwant the section Authorization", got)
+	}
+}
+
+func TestEachMovedSectionHasAPlace(t *testing.T) {
+	t.Parallel()
+	for former := range movedSections {
+		page, anchor, _ := strings.Cut(former, "#")
+		if _, err := manualSectionText(page, anchor); err != nil {
+			t.Errorf("%s: %v", former, err)
+		}
 	}
 }
 
