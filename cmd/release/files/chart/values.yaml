@@ -10,7 +10,7 @@ image:
 name: ""
 # The number of nodes. Before it falls, a hook drains the nodes that go.
 replicas: 3
-# TLS, logins and ACLs. A cluster keeps what it was founded with.
+# TLS, authentication and ACLs. A cluster keeps what it was created with.
 secure: true
 # The DNS domain of Kubernetes.
 clusterDomain: cluster.local
@@ -21,7 +21,7 @@ commonLabels: {}
 secrets:
   nodes: "" # with the key secret: at least 16 random bytes that all nodes share
   password: "" # with the key password: that of the user admin
-  authority: "" # with tls.crt and tls.key: the authority with which nodes issue their certificates
+  authority: "" # with tls.crt and tls.key: the CA with which nodes issue their certificates
   certificate: "" # in place of authority, with tls.crt, tls.key and ca.crt: the certificate of all nodes
 
 # Settings of brokers, as 'kraftgo config reference' lists them. With three nodes or more, min.insync.replicas is 2.
@@ -42,16 +42,16 @@ storage:
 # A continuous backup to a bucket ('kraftgo manual kubernetes#back-up-and-restore'). A restore uses the Secrets and the claim too.
 backup:
   address: "" # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX, or /backup/NAME in the claim. none ends a backup
-  window: "" # how long points are kept, such as 30d. "": 7 days
+  window: "" # how long restore points are kept, such as 30d. "": 7 days
   keySecret: "" # your own Secret with the key named key, which encrypts the backup. The chart never makes or deletes it
   credentialsSecret: "" # a Secret with variables, such as AWS_ACCESS_KEY_ID. For a role, use serviceAccountAnnotations
   claim: "" # an existing claim that all nodes can write (ReadWriteMany). It is mounted at /backup
 
-# Found the cluster from a backup. The volumes must be new, and backup.address another prefix or none.
+# Create the cluster from a backup. The volumes must be new, and backup.address another prefix or none.
 restore:
   address: ""
-  at: "" # the newest point at or before this time, such as 2026-12-27T10:00:00Z. "": the newest point
-  point: 0 # in place of at: the point with this mark, or with this number, also if it is loose
+  at: "" # the newest restore point at or before this time, such as 2026-12-27T10:00:00Z. "": the newest point
+  point: 0 # in place of at: the restore point with this name or number, also if it is inconsistent
 
 # For commands that need a stopped node ('kraftgo manual kubernetes#repair').
 repair:
@@ -151,7 +151,7 @@ podSecurityContext:
 # For the pods of hooks and of 'helm test', and for the init container.
 hooks:
   drainThrottle: "" # bytes a second from and to each broker, such as 50MB
-  skipLastPoint: false # uninstall without a last point of the backup
+  skipLastPoint: false # uninstall without a last restore point of the backup
   podAnnotations: {}
   resources:
     requests: {cpu: 50m, memory: 64Mi}
