@@ -155,7 +155,8 @@ func howToChange(k *config.Key) string {
 	case config.OneBroker:
 		text = "live, for one node at a time"
 	}
-	if config.Lookup(config.Broker, "listener.name.any."+k.Name).Support == config.InForce {
+	// A node refuses to start with groups that differ by listener, since a member could avoid a DENY.
+	if config.Lookup(config.Broker, "listener.name.any."+k.Name).Support == config.InForce && !strings.HasPrefix(k.Name, "sasl.oauthbearer.groups.") {
 		text += "; per listener"
 	}
 	return text

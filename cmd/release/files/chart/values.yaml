@@ -109,7 +109,7 @@ console:
     host: ""
     className: ""
     tlsSecret: ""
-    pod: 0 # a session belongs to one node, so the Ingress leads to one pod
+    pod: 0 # an anonymous session belongs to one node, so the Ingress leads to one pod
     annotations: {}
 
 monitoring:

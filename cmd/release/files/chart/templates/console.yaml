@@ -8,7 +8,7 @@ metadata:
   annotations: {{ toJson $console.service.annotations }}
 spec:
   type: {{ $console.service.type }}
-  sessionAffinity: ClientIP # a session belongs to one node
+  sessionAffinity: ClientIP # an anonymous session belongs to one node
   selector:
     {{- include "kraftgo.nodeLabels" . | nindent 4 }}
   ports:
