@@ -23,17 +23,17 @@ WHO is the name of a user, or '*' for every user. WHAT is one operation or sever
 alter, describe, describe-configs, alter-configs, idempotent-write, cluster-action, create-tokens, describe-tokens,
 two-phase-commit, all). For a topic, the list may also have produce, and consume with --group.
 The resource is topic NAME, group NAME, transactional-id NAME, delegation-token ID, user NAME, or cluster. A name that ends with
-an asterisk stands for all names that begin so, and '*' for every one.
+an asterisk stands for all names with that prefix, and '*' for every one.
 WHO may also be Group:NAME, a group of users in OAuth tokens ('kraftgo manual security').`
 
 // grantFlags returns the flags of grant and revoke. Both commands have the same arguments and
 // flags.
 func grantFlags() []cli.Flag {
 	return connection.Flags(
-		&cli.BoolFlag{Name: "deny", Usage: "a rule that denies, and wins over all that allow"},
+		&cli.BoolFlag{Name: "deny", Usage: "a DENY ACL, which takes precedence over all ALLOW ACLs"},
 		&cli.StringFlag{Name: "host", Usage: "only for clients at this `ADDRESS`, or in this network (10.0.0.0/8)"},
 		&cli.StringFlag{Name: "group", Usage: "with consume: the `GROUP` to consume as; may end with an asterisk too"},
-		&cli.BoolFlag{Name: "create", Usage: "with produce: also create the topic"},
+		&cli.BoolFlag{Name: "create", Usage: "with produce: also allow creating the topic"},
 		&cli.BoolFlag{Name: "literal", Usage: "the name really ends with an asterisk"})
 }
 
@@ -41,30 +41,30 @@ func grantFlags() []cli.Flag {
 func ACLCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "acl",
-		Usage: "manage what clients may do (ACLs)",
+		Usage: "manage permissions (ACLs)",
 		Subcommands: []*cli.Command{
 			{
-				Name: "grant", Usage: "allow a user something, or deny it", UsageText: "kraftgo acl grant WHO WHAT RESOURCE [NAME] [flags]",
+				Name: "grant", Usage: "add ACLs that allow or deny a user an operation", UsageText: "kraftgo acl grant WHO WHAT RESOURCE [NAME] [flags]",
 				Description: cmdline.Example("  kraftgo acl grant alice produce topic orders\n  kraftgo acl grant billing consume topic 'orders-*' --group billing\n  kraftgo acl grant bob describe,alter-configs cluster\n  kraftgo acl grant '*' write topic audit --deny --host 10.0.0.0/8") + aclWordsHelp,
 				Flags:       grantFlags(),
 				Action:      aclGrant,
 			},
 			{
-				Name: "revoke", Usage: "remove what 'kraftgo acl grant' with the same words made", UsageText: "kraftgo acl revoke WHO WHAT RESOURCE [NAME] [flags]",
+				Name: "revoke", Usage: "remove the ACLs that 'kraftgo acl grant' adds with the same arguments", UsageText: "kraftgo acl revoke WHO WHAT RESOURCE [NAME] [flags]",
 				Description: cmdline.Example("  kraftgo acl revoke alice produce topic orders") + aclWordsHelp,
-				Flags:       append(grantFlags(), &cli.BoolFlag{Name: "force", Usage: "revoke your own right even if no other user with a password may manage users"}),
+				Flags:       append(grantFlags(), &cli.BoolFlag{Name: "force", Usage: "revoke your own permission even if no other user with a password may manage users"}),
 				Action:      aclRevoke,
 			},
 			{
-				Name: "list", Aliases: []string{"ls"}, Usage: "list rules: all, those of a user, or those that cover a resource", UsageText: "kraftgo acl list [RESOURCE [NAME]] [flags]",
+				Name: "list", Aliases: []string{"ls"}, Usage: "list ACLs: all, those of a user, or those that cover a resource", UsageText: "kraftgo acl list [RESOURCE [NAME]] [flags]",
 				Description: cmdline.Example("  kraftgo acl list\n  kraftgo acl list topic orders\n  kraftgo acl list --user alice"),
-				Flags:       connection.Flags(output.FormatFlag(), &cli.StringFlag{Name: "user", Usage: "only rules with this `USER`; '*' for those about every user"}),
+				Flags:       connection.Flags(output.FormatFlag(), &cli.StringFlag{Name: "user", Usage: "only ACLs of this `USER`; '*' for those that apply to every user"}),
 				Action:      aclList,
 			},
 			{
-				Name: "can", Usage: "say whether a user may do something, and which rule decides", UsageText: "kraftgo acl can USER OPERATION RESOURCE [NAME] [flags]",
+				Name: "can", Usage: "check whether a user has a permission, and show which ACL decides", UsageText: "kraftgo acl can USER OPERATION RESOURCE [NAME] [flags]",
 				Description: cmdline.Example("  kraftgo acl can alice read topic orders\n  kraftgo acl can alice write topic orders --host 10.0.0.7 && echo yes\n  kraftgo acl can alice read topic orders --member-of billing --member-of staff") + "\n\nThe exit code is 0 for yes and 1 for no.",
-				Flags: connection.Flags(output.FormatFlag(), &cli.StringFlag{Name: "host", Usage: "the `ADDRESS` of the client; by default an address that no rule names"},
+				Flags: connection.Flags(output.FormatFlag(), &cli.StringFlag{Name: "host", Usage: "the `ADDRESS` of the client; by default an address that no ACL names"},
 					cmdline.RepeatedFlag("member-of", "the user's OAuth token names this `GROUP`")),
 				Action: aclCan,
 			},

@@ -26,24 +26,24 @@ const storePassword = "changeit"
 // CertCommand returns 'kraftgo cert'.
 func CertCommand() *cli.Command {
 	return &cli.Command{
-		Name: "cert", Usage: "make keys and certificates for TLS",
+		Name: "cert", Usage: "create keys and certificates for TLS",
 		Subcommands: []*cli.Command{
 			{
-				Name: "ca", Usage: "make an authority, whose certificate all nodes and clients trust", UsageText: "kraftgo cert ca [flags]",
+				Name: "ca", Usage: "create a certificate authority (CA) that all nodes and clients trust", UsageText: "kraftgo cert ca [flags]",
 				Description: cmdline.Example("  kraftgo cert ca\n  kraftgo cert node kafka-1.example.org kafka-2.example.org\n  kraftgo cert user alice >alice.properties") +
-					"\n\nThe authority's key, ca.key, is enough to make a certificate for any node and user.\nOnly 'kraftgo cert' needs this key; nodes do not.",
+					"\n\nThe CA's key, ca.key, is enough to issue a certificate for any node and user.\nOnly 'kraftgo cert' needs this key; nodes do not.",
 				Flags:  []cli.Flag{&cli.StringFlag{Name: "out", Aliases: []string{"ca"}, Value: "certs", Usage: "the `DIR` to write ca.pem and ca.key to"}, daysFlag(3650)},
 				Action: certCA,
 			},
 			{
-				Name: "node", Usage: "make keys and certificates for nodes", UsageText: "kraftgo cert node NAME... [flags]",
+				Name: "node", Usage: "create keys and certificates for nodes", UsageText: "kraftgo cert node NAME... [flags]",
 				Description: cmdline.Example("  kraftgo cert node kafka-1.example.org kafka-2.example.org\n  kraftgo cert node localhost --host 127.0.0.1 --host ::1") +
 					"\n\nNAME is the DNS name or address under which clients reach a node. Prints the lines for the node's settings file.",
 				Flags:  certFlags(&cli.StringSliceFlag{Name: "host", Usage: "another DNS name or IP `ADDRESS` of the node; can be repeated"}),
 				Action: certNode,
 			},
 			{
-				Name: "user", Usage: "make a key and a certificate for a client", UsageText: "kraftgo cert user NAME [flags]",
+				Name: "user", Usage: "create a key and a certificate for a client", UsageText: "kraftgo cert user NAME [flags]",
 				Description: cmdline.Example("  kraftgo cert user alice >alice.properties") + "\n\nPrints the lines for the client's properties file.",
 				Flags:       certFlags(), Action: certUser,
 			},
@@ -57,7 +57,7 @@ func daysFlag(days int) cli.Flag {
 
 func certFlags(more ...cli.Flag) []cli.Flag {
 	return append(more,
-		&cli.StringFlag{Name: "ca", Value: "certs", Usage: "the `DIR` that has the authority; the new keys and certificates are written there too"},
+		&cli.StringFlag{Name: "ca", Value: "certs", Usage: "the `DIR` that has the CA; the new keys and certificates are written there too"},
 		daysFlag(365),
 		&cli.BoolFlag{Name: "pkcs12", Usage: "write a PKCS12 store too, for Java; its password is " + storePassword})
 }

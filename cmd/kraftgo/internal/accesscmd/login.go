@@ -31,19 +31,19 @@ func LoginCommand() *cli.Command {
 	return &cli.Command{
 		Name: "login", Usage: "log in at an OpenID provider, for the commands that use a profile", UsageText: "kraftgo login [PROFILE] [flags]",
 		Description: cmdline.Example("  kraftgo profile set prod -b kafka-1:9092\n  kraftgo login prod --issuer https://login.example.com --client-id kraftgo\n  kraftgo topic list --profile prod") +
-			"\n\nThe command prints a page and a code, which you confirm in a browser on any machine. Commands renew the login by themselves.\n" +
-			"Where the provider forbids that device flow, --browser prints a page for a browser on this machine.\n" +
+			"\n\nThe command prints a URL and a code, which you confirm in a browser on any machine. Commands renew the login by themselves.\n" +
+			"Where the provider forbids that device flow, --browser prints a URL for a browser on this machine.\n" +
 			"The flags are kept for the next login. Without PROFILE, it is that of KRAFTGO_PROFILE, or the default profile.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "issuer", Usage: "the `URL` of the provider, as in the claim iss of its tokens"},
 			&cli.StringFlag{Name: "client-id", Usage: "the `ID` of a public client"},
 			&cli.StringFlag{Name: "client-secret-file", Usage: "a `FILE` with the client's secret, if the provider gives one even to a public client, as Google does"},
-			&cli.BoolFlag{Name: "browser", Usage: "log in through a browser on this machine, in place of the device flow"},
+			&cli.BoolFlag{Name: "browser", Usage: "log in through a browser on this machine, instead of the device flow"},
 			&cli.StringFlag{Name: "redirect-url", Usage: "as --browser, which then comes back to this `URL`; one without a port gets a free port", DefaultText: sso.DefaultLoopbackURL},
 			&cli.BoolFlag{Name: "id-token", Usage: "send the ID token to the brokers, if they have sasl.oauthbearer.id.token.enable=true"},
-			&cli.StringFlag{Name: "scopes", Usage: "ask for these `SCOPES`, with commas", DefaultText: defaultScopes},
+			&cli.StringFlag{Name: "scopes", Usage: "ask for these comma-separated `SCOPES`", DefaultText: defaultScopes},
 			cmdline.RepeatedFlag("parameter", "a further parameter of the login, `NAME=VALUE`, such as audience=kafka"),
-			&cli.BoolFlag{Name: "no-tls", Usage: "send the token to the brokers in clear (SASL_PLAINTEXT)"},
+			&cli.BoolFlag{Name: "no-tls", Usage: "send the token to the brokers unencrypted (SASL_PLAINTEXT)"},
 			connection.VerboseFlag(),
 		},
 		Action: exit.EndOnSignal(logIn),
@@ -53,7 +53,7 @@ func LoginCommand() *cli.Command {
 // LogoutCommand returns 'kraftgo logout'.
 func LogoutCommand() *cli.Command {
 	return &cli.Command{
-		Name: "logout", Usage: "end what 'kraftgo login' has begun", UsageText: "kraftgo logout [PROFILE]",
+		Name: "logout", Usage: "log out of the session that 'kraftgo login' started", UsageText: "kraftgo logout [PROFILE]",
 		Description: cmdline.Example("  kraftgo logout prod") + "\n\nThe command removes the tokens from this machine, and revokes the refresh token at the provider.",
 		Flags:       []cli.Flag{connection.VerboseFlag()},
 		Action:      logOut,

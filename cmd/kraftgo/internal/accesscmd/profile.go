@@ -23,14 +23,14 @@ import (
 func ProfileCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "profile",
-		Usage: "keep the addresses and logins of clusters under names",
+		Usage: "save the addresses and credentials of clusters as named profiles",
 		Subcommands: []*cli.Command{
 			{
-				Name: "set", Usage: "make a profile, or change it", UsageText: "kraftgo profile set NAME [-b HOST:PORT] [--command-config FILE]",
+				Name: "set", Usage: "create a profile, or change it", UsageText: "kraftgo profile set NAME [-b HOST:PORT] [--command-config FILE]",
 				Description: cmdline.Example("  kraftgo profile set prod -b kafka-1:9092,kafka-2:9092 --command-config prod.properties\n  kraftgo topic list --profile prod") +
 					"\n\nThe properties in FILE are copied, and replace all that the profile had. But its addresses stay unless -b or FILE gives new\nones. Without --command-config, only the addresses change.",
 				Flags: []cli.Flag{
-					&cli.StringFlag{Name: "bootstrap-server", Aliases: []string{"b"}, Usage: "brokers of the cluster, `HOST:PORT`; several with commas (bootstrap.servers)"},
+					&cli.StringFlag{Name: "bootstrap-server", Aliases: []string{"b"}, Usage: "brokers of the cluster, `HOST:PORT`, or a comma-separated list (bootstrap.servers)"},
 					&cli.StringFlag{Name: "command-config", Usage: "take Kafka's client properties from `FILE`"},
 				},
 				Action: profileSet,

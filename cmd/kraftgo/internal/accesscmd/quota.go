@@ -38,12 +38,12 @@ func QuotaCommand() *cli.Command {
 	}
 	return &cli.Command{
 		Name:  "quota",
-		Usage: "manage how much clients may use",
+		Usage: "manage client quotas",
 		Subcommands: []*cli.Command{
 			{
-				Name: "set", Usage: "limit what clients use", UsageText: "kraftgo quota set [flags]",
+				Name: "set", Usage: "set client quotas", UsageText: "kraftgo quota set [flags]",
 				Description: cmdline.Example("  kraftgo quota set --user alice --produce 10MB --fetch 20MB --requests 50%\n  kraftgo quota set --default-user --fetch 5MB\n  kraftgo quota set --address 10.0.0.7 --connections 10") +
-					"\n\nEach broker counts by itself; --topic-changes holds for the whole cluster.\nQuotas that are not named stay as they are.",
+					"\n\nQuotas apply per broker; --topic-changes applies to the whole cluster.\nQuotas that are not named stay as they are.",
 				Flags:  entityFlags(valueFlags...),
 				Action: quotaSet,
 			},
@@ -60,13 +60,13 @@ func QuotaCommand() *cli.Command {
 				Action:      quotaRemove,
 			},
 			{
-				Name: "resolve", Usage: "show which quotas hold for a client, and why", UsageText: "kraftgo quota resolve [flags]",
+				Name: "resolve", Usage: "show which quotas apply to a client, and why", UsageText: "kraftgo quota resolve [flags]",
 				Description: cmdline.Example("  kraftgo quota resolve --user alice --client-id app") +
-					"\n\nIf several quotas of one kind match the client, the first of these holds: user with client id, user with default client id, user,\ndefault user with client id, default user with default client id, default user, client id, default client id.",
+					"\n\nIf several quotas of one kind match the client, the first of these applies: user with client id, user with default client id, user,\ndefault user with client id, default user with default client id, default user, client id, default client id.",
 				Flags: connection.Flags(output.FormatFlag(),
-					&cli.StringFlag{Name: "user", Value: auth.Anonymous.Name, Usage: "the `USER`; clients that do not log in are ANONYMOUS"},
+					&cli.StringFlag{Name: "user", Value: auth.Anonymous.Name, Usage: "the `USER`; clients that do not authenticate are ANONYMOUS"},
 					&cli.StringFlag{Name: "client-id", Usage: "the client's `ID`"},
-					&cli.StringFlag{Name: "address", Usage: "its IP `ADDRESS`, for the quota of connections"}),
+					&cli.StringFlag{Name: "address", Usage: "its IP `ADDRESS`, for the connection rate quota"}),
 				Action: quotaResolve,
 			},
 		},

@@ -29,9 +29,9 @@ const bothMechanisms = "both"
 func passwordFlags(mechanismUsage string) []cli.Flag {
 	return connection.Flags(
 		&cli.StringFlag{Name: "mechanism", Usage: "`MECHANISM`: scram-sha-256, scram-sha-512 or both" + mechanismUsage},
-		&cli.IntFlag{Name: "iterations", Usage: fmt.Sprintf("hash the password so many `TIMES`, %d to %d: a higher number makes it slower to guess the password, and to log in", operate.MinIterations, operate.MaxIterations), DefaultText: "4096"},
+		&cli.IntFlag{Name: "iterations", Usage: fmt.Sprintf("hash the password this many `TIMES`, %d to %d: a higher number makes it slower to guess the password, and to authenticate", operate.MinIterations, operate.MaxIterations), DefaultText: "4096"},
 		&cli.StringFlag{Name: "password-file", Usage: "read the password from `FILE`; without it from the terminal or standard input"},
-		&cli.BoolFlag{Name: "generate", Usage: "make a random password, which only the file of --out gets"},
+		&cli.BoolFlag{Name: "generate", Usage: "generate a random password, and write it only to the --out file"},
 		&cli.StringFlag{Name: "out", Usage: "with --generate, write client properties with the password into a new `FILE` that only you can read"},
 		&cli.StringFlag{Name: "out-format", Value: formatJava, Usage: "the `KIND` of client that the file of --out is for: java, or librdkafka (kcat, and clients for Python, .NET and others)"})
 }
@@ -40,7 +40,7 @@ func passwordFlags(mechanismUsage string) []cli.Flag {
 func UserCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "user",
-		Usage: "manage users who log in with a password (SCRAM)",
+		Usage: "manage users who authenticate with a password (SCRAM)",
 		Subcommands: []*cli.Command{
 			{
 				Name: "add", Usage: "add a user", UsageText: "kraftgo user add NAME [flags]",
@@ -50,9 +50,9 @@ func UserCommand() *cli.Command {
 				Action: userAdd,
 			},
 			{
-				Name: "passwd", Usage: "give a user another password", UsageText: "kraftgo user passwd NAME [flags]",
+				Name: "passwd", Usage: "change a user's password", UsageText: "kraftgo user passwd NAME [flags]",
 				Description: cmdline.Example("  kraftgo user passwd alice\n  kraftgo user passwd billing --mechanism scram-sha-256 --keep-other --generate --out new.properties") +
-					"\n\nClients with the former password are disconnected, and cannot log in again. With --keep-other, they can\nstill use it with the other mechanism, until 'kraftgo user remove NAME --mechanism MECHANISM' removes it.",
+					"\n\nClients with the former password are disconnected, and cannot authenticate again. With --keep-other, they can\nstill use it with the other mechanism, until 'kraftgo user remove NAME --mechanism MECHANISM' removes it.",
 				Flags: append(passwordFlags("; by default those for which the user has a password. If you name one, the password for the other is removed, except with --keep-other"),
 					&cli.BoolFlag{Name: "keep-other", Usage: "with --mechanism, keep the former password for the other mechanism"}),
 				Action: userPasswd,
@@ -64,8 +64,8 @@ func UserCommand() *cli.Command {
 				Action:      userList,
 			},
 			{
-				Name: "remove", Usage: "remove a user, who cannot log in any more", UsageText: "kraftgo user remove NAME [flags]",
-				Description: cmdline.Example("  kraftgo user remove alice") + "\n\nACLs and quotas of the user stay, and hold again if there is another user of this name. Its delegation tokens are removed.",
+				Name: "remove", Usage: "remove a user, who can then no longer authenticate", UsageText: "kraftgo user remove NAME [flags]",
+				Description: cmdline.Example("  kraftgo user remove alice") + "\n\nACLs and quotas of the user stay, and apply again if there is another user of this name. Its delegation tokens are removed.",
 				Flags: connection.Flags(&cli.StringFlag{Name: "mechanism", Usage: "remove only the password for `MECHANISM`: scram-sha-256 or scram-sha-512"},
 					&cli.BoolFlag{Name: "force", Usage: "remove your own user even if no other user with a password may manage users"}),
 				Action: userRemove,

@@ -20,56 +20,56 @@ import (
 
 // KeyFlag returns the flag that names the file with the key of a backup.
 func KeyFlag() cli.Flag {
-	return &cli.StringFlag{Name: "bucket-key-file", Usage: "a `FILE` with the key of the backup (cluster.bucket.key.file)"}
+	return &cli.StringFlag{Name: "bucket-key-file", Usage: "a `FILE` with the backup's encryption key (cluster.bucket.key.file)"}
 }
 
 // PointFlags returns the flags that choose a point of a backup.
 func PointFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "at", Usage: "take the newest point of the backup at or before `TIME`, such as -2h or '2026-12-27 10:00'"},
-		&cli.StringFlag{Name: "point", Usage: "take the point of the backup with this `NUMBER`, also if it is loose, or with this mark"},
+		&cli.StringFlag{Name: "at", Usage: "use the newest restore point at or before `TIME`, such as -2h or '2026-12-27 10:00'"},
+		&cli.StringFlag{Name: "point", Usage: "use the restore point with this `NUMBER`, even if it is inconsistent, or with this name (see 'kraftgo bucket mark')"},
 	}
 }
 
 // Command returns 'kraftgo bucket'.
 func Command() *cli.Command {
 	return &cli.Command{
-		Name: "bucket", Usage: "show, verify and mark the backup of a cluster",
+		Name: "bucket", Usage: "show and verify the backup of a cluster, and manage its restore points",
 		Subcommands: []*cli.Command{
 			{
-				Name: "status", Usage: "ask a cluster about its backup; exit code 0 if that works, 2 if not", UsageText: "kraftgo bucket status [flags]",
+				Name: "status", Usage: "show the status of a cluster's backup; exit code 0 if the backup works, 2 if not", UsageText: "kraftgo bucket status [flags]",
 				Description: cmdline.Example("  kraftgo bucket status"),
 				Flags:       connection.Flags(output.FormatFlag()),
 				Action:      bucketStatus,
 			},
 			{
-				Name: "points", Usage: "list the points that can be restored", UsageText: "kraftgo bucket points ADDRESS --bucket-key-file FILE [flags]",
+				Name: "points", Usage: "list the restore points of a backup", UsageText: "kraftgo bucket points ADDRESS --bucket-key-file FILE [flags]",
 				Description: cmdline.Example("  kraftgo bucket points s3://backups/prod --bucket-key-file key") + "\n\nThe command needs no cluster.",
 				Flags:       []cli.Flag{KeyFlag(), output.FormatFlag(), connection.VerboseFlag()},
 				Action:      exit.EndOnSignal(bucketPoints),
 			},
 			{
-				Name: "verify", Usage: "read all that a restore of a point needs; exit code 0 if it is sound, 2 if not", UsageText: "kraftgo bucket verify ADDRESS --bucket-key-file FILE [flags]",
+				Name: "verify", Usage: "read all data that a restore point needs; exit code 0 if it is intact, 2 if not", UsageText: "kraftgo bucket verify ADDRESS --bucket-key-file FILE [flags]",
 				Description: cmdline.Example("  kraftgo bucket verify s3://backups/prod --bucket-key-file key") + "\n\nThe command needs no cluster. Give it the copy of the key that you would have after the loss of all nodes.",
 				Flags:       append(PointFlags(), KeyFlag(), output.FormatFlag(), connection.VerboseFlag()),
 				Action:      exit.EndOnSignal(bucketVerify),
 			},
 			{
-				Name: "mark", Usage: "take an exact point now, and keep it under a name", UsageText: "kraftgo bucket mark NAME [flags]",
-				Description: cmdline.Example("  kraftgo bucket mark before-migration") + "\n\nAll later points are kept too, until the mark is removed.",
+				Name: "mark", Usage: "create a consistent restore point now, and keep it under a name (a mark)", UsageText: "kraftgo bucket mark NAME [flags]",
+				Description: cmdline.Example("  kraftgo bucket mark before-migration") + "\n\nAll later restore points are kept too, until the mark is removed.",
 				Flags:       connection.Flags(output.FormatFlag()),
 				Action:      bucketMark,
 			},
 			{
-				Name: "unmark", Usage: "remove a mark, so that its point can go", UsageText: "kraftgo bucket unmark NAME [flags]",
+				Name: "unmark", Usage: "remove a mark, so that its restore point can expire", UsageText: "kraftgo bucket unmark NAME [flags]",
 				Description: cmdline.Example("  kraftgo bucket unmark before-migration"),
 				Flags:       connection.Flags(),
 				Action:      bucketUnmark,
 			},
 			{
-				Name: "adopt", Usage: "go on with a backup that has points which the cluster has forgotten", UsageText: "kraftgo bucket adopt [flags]",
-				Description: cmdline.Example("  kraftgo bucket adopt") + "\n\nIt is for a cluster that was recovered, or started from an old copy of its disks. Any other cluster that writes to the bucket stops doing so.",
-				Flags:       connection.Flags(&cli.BoolFlag{Name: "force", Usage: "take the backup back from a cluster that has taken it over, whose records are then deleted after one window"}),
+				Name: "adopt", Usage: "continue a backup that has restore points which the cluster no longer knows", UsageText: "kraftgo bucket adopt [flags]",
+				Description: cmdline.Example("  kraftgo bucket adopt") + "\n\nIt is for a cluster that was recovered, or started from a stale snapshot of its disks. Any other cluster that writes to the bucket stops doing so.",
+				Flags:       connection.Flags(&cli.BoolFlag{Name: "force", Usage: "take the backup back from a cluster that has taken it over, whose records are then deleted after one backup retention window"}),
 				Action:      bucketAdopt,
 			},
 		},

@@ -28,18 +28,18 @@ import (
 func restoreTopicFlags(own ...cli.Flag) []cli.Flag {
 	return connection.Flags(append(own,
 		&cli.StringFlag{Name: "as", Usage: "give the topic this `NAME`"},
-		cmdline.RepeatedFlag("config", "a setting in place of the one that the topic had, `KEY=VALUE`"),
-		&cli.BoolFlag{Name: "skip-damage", Usage: "go on past records that the backup has lost, and list them"},
-		&cli.BoolFlag{Name: "no-wait", Usage: "end when the cluster has begun; 'kraftgo bucket status' shows how far it is"},
-		&cli.BoolFlag{Name: "cancel", Usage: "end the restore that is to make the topic with this name"},
+		cmdline.RepeatedFlag("config", "override a setting that the topic had, `KEY=VALUE`"),
+		&cli.BoolFlag{Name: "skip-damage", Usage: "skip records that the backup has lost, and list them"},
+		&cli.BoolFlag{Name: "no-wait", Usage: "return once the restore has started; 'kraftgo bucket status' shows its progress"},
+		&cli.BoolFlag{Name: "cancel", Usage: "cancel the restore that would create the topic with this name"},
 		output.FormatFlag())...)
 }
 
 // UndeleteCommand returns 'kraftgo topic undelete'.
 func UndeleteCommand() *cli.Command {
 	return &cli.Command{
-		Name: "undelete", Usage: "bring a deleted topic back from the backup, with its settings and the offsets of groups", UsageText: "kraftgo topic undelete [NAME] [flags]",
-		Description: cmdline.Example("  kraftgo topic undelete orders") + "\n\nWithout a name, the command lists the topics that can be brought back.",
+		Name: "undelete", Usage: "restore a deleted topic from the backup, with its settings and group offsets", UsageText: "kraftgo topic undelete [NAME] [flags]",
+		Description: cmdline.Example("  kraftgo topic undelete orders") + "\n\nWithout a name, the command lists the topics that can be restored.",
 		Flags:       restoreTopicFlags(&cli.StringFlag{Name: "id", Usage: "of several deleted topics with the name, take the one with this `ID`"}),
 		Action: exit.EndOnSignal(func(c *cli.Context) error {
 			if c.NArg() == 0 && !slices.ContainsFunc([]string{"as", "id", "config", "cancel", "skip-damage"}, c.IsSet) {
@@ -53,9 +53,9 @@ func UndeleteCommand() *cli.Command {
 // RestoreTopicCommand returns 'kraftgo topic restore'.
 func RestoreTopicCommand() *cli.Command {
 	return &cli.Command{
-		Name: "restore", Usage: "make a topic as a point of the backup has it", UsageText: "kraftgo topic restore NAME [flags]",
+		Name: "restore", Usage: "create a topic from a restore point of the backup", UsageText: "kraftgo topic restore NAME [flags]",
 		Description: cmdline.Example("  kraftgo topic restore orders --at -2h --as orders-then") +
-			"\n\nA copy under another name keeps its records for ever. Under its own name, which must be free, the topic also gets the offsets that groups had.",
+			"\n\nA copy under another name keeps its records forever. Under its own name, which must be free, the topic also gets the offsets that groups had.",
 		Flags:  restoreTopicFlags(PointFlags()...),
 		Action: exit.EndOnSignal(func(c *cli.Context) error { return bringTopicBack(c, (*operate.Client).RestoreTopic) }),
 	}

@@ -16,7 +16,7 @@ import (
 func balanceCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "balance",
-		Usage:       "show, pause and resume the balancer, which moves replicas by itself",
+		Usage:       "show, pause and resume the balancer, which reassigns replicas automatically",
 		Description: cmdline.Example("  kraftgo cluster balance status"),
 		Subcommands: []*cli.Command{
 			{
@@ -26,14 +26,14 @@ func balanceCommand() *cli.Command {
 				Action:      balanceStatus,
 			},
 			{
-				Name: "pause", Usage: "begin no more moves", UsageText: "kraftgo cluster balance pause [flags]",
-				Description: cmdline.Example("  kraftgo cluster balance pause") + "\n\nSets cluster.balance.enable=false for all brokers. Moves that are under way go on; 'kraftgo reassign cancel --all' ends them.",
+				Name: "pause", Usage: "start no more reassignments", UsageText: "kraftgo cluster balance pause [flags]",
+				Description: cmdline.Example("  kraftgo cluster balance pause") + "\n\nSets cluster.balance.enable=false for all brokers. Reassignments in progress continue; 'kraftgo reassign cancel --all' cancels them.",
 				Flags:       connection.Flags(),
 				Action:      func(c *cli.Context) error { return enableBalancer(c, false) },
 			},
 			{
 				Name: "resume", Usage: "turn the balancer on", UsageText: "kraftgo cluster balance resume [flags]",
-				Description: cmdline.Example("  kraftgo cluster balance resume") + "\n\nSets cluster.balance.enable=true for all brokers, also in a cluster that an earlier release has founded.",
+				Description: cmdline.Example("  kraftgo cluster balance resume") + "\n\nSets cluster.balance.enable=true for all brokers, also in a cluster that an earlier release created.",
 				Flags:       connection.Flags(),
 				Action:      func(c *cli.Context) error { return enableBalancer(c, true) },
 			},

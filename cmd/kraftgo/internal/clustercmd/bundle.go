@@ -29,7 +29,7 @@ const bundleHelp = `Example:
   kraftgo cluster bundle
   kraftgo cluster bundle --log /var/log/kraftgo.log --out /tmp/bundle.tar.gz
 
-The archive has versions, health, settings, the places of replicas, measurements, metrics and profiles of the nodes, and the end of
+The archive has versions, health, settings, replica assignments, measurements, metrics and profiles of the nodes, and the end of
 the log files that you name. Its README.txt lists what is missing, and why. By default, a node gives its metrics and profiles only
 to commands on its own machine, so run the command on the machine of each node.
 

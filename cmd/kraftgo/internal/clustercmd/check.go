@@ -28,7 +28,7 @@ disks. Apache Kafka's brokers cannot measure.
 --data measures the disk and the limits of this machine instead, and asks no broker. Use it before a node runs on this machine, or
 for the log directory of Apache Kafka.
 
-The exit code is 2 if a finding is critical or a warning. Notes do not count.`
+The exit code is 2 if a finding is critical or a warning. Notices do not count.`
 
 func checkCommand() *cli.Command {
 	return &cli.Command{

@@ -32,11 +32,11 @@ func ConsoleCommand() *cli.Command {
 	return &cli.Command{
 		Name: "console", Usage: "serve the web console for any cluster, to a browser on this machine", UsageText: "kraftgo console [PROFILE[:COLOR]...] [flags]",
 		Description: cmdline.Example("  kraftgo console -b kafka-1:9092\n  kraftgo console --profile prod --read-only\n  kraftgo console prod:red test:green") +
-			"\n\nThe command prints a link that works once, and then a new one for another browser. The console has the rights of the\ncommand's login. With several profiles, its pages switch between their clusters. Ctrl-C ends it.",
+			"\n\nThe command prints a link that works once, and then a new one for another browser. The console has the permissions of\nthe command's user. With several profiles, its pages switch between their clusters. Ctrl-C ends it.",
 		Flags: connection.Flags(
 			&cli.IntFlag{Name: "port", Usage: "listen on this `PORT` of 127.0.0.1", DefaultText: "any free one"},
 			&cli.BoolFlag{Name: "read-only", Usage: "change nothing in the cluster"},
-			&cli.BoolFlag{Name: "no-export", Usage: "offer no records as files"},
+			&cli.BoolFlag{Name: "no-export", Usage: "disable the export and download of records"},
 			&cli.StringFlag{Name: "name", Usage: "show this `NAME` of the cluster on every page", DefaultText: "the profile's"},
 			&cli.StringFlag{Name: "color", Usage: "mark every page with this `COLOR`: " + strings.Join(config.ConsoleColors, ", ")},
 			&cli.StringFlag{Name: "connect", Usage: "show the connectors of Kafka Connect at `URL`"},

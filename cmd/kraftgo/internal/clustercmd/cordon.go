@@ -10,7 +10,7 @@ import (
 
 func cordonCommand() *cli.Command {
 	return &cli.Command{
-		Name: "cordon", Usage: "give a broker no new replicas", UsageText: "kraftgo node cordon BROKER [flags]",
+		Name: "cordon", Usage: "stop assigning new replicas to a broker", UsageText: "kraftgo node cordon BROKER [flags]",
 		Description: cmdline.Example("  kraftgo node cordon 3") + "\n\nThe broker keeps the replicas that it has, and leads as before. If it is the controller, another broker becomes the controller.\nThe command sets cordoned.log.dirs=* on the broker.",
 		Flags:       connection.Flags(output.FormatFlag()),
 		Action:      func(c *cli.Context) error { return setCordon(c, true) },
@@ -19,8 +19,8 @@ func cordonCommand() *cli.Command {
 
 func uncordonCommand() *cli.Command {
 	return &cli.Command{
-		Name: "uncordon", Usage: "let a broker have new replicas again", UsageText: "kraftgo node uncordon BROKER [flags]",
-		Description: cmdline.Example("  kraftgo node uncordon 3") + "\n\nThe balancer then gives the broker its share, also if clients have emptied it or have taken its preferred leaderships.",
+		Name: "uncordon", Usage: "allow new replicas on a broker again", UsageText: "kraftgo node uncordon BROKER [flags]",
+		Description: cmdline.Example("  kraftgo node uncordon 3") + "\n\nThe balancer then gives the broker its share, even if clients have emptied it or have taken its preferred leaderships.",
 		Flags:       connection.Flags(output.FormatFlag()),
 		Action:      func(c *cli.Context) error { return setCordon(c, false) },
 	}

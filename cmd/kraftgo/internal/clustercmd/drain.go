@@ -14,7 +14,7 @@ import (
 
 func drainCommand() *cli.Command {
 	return &cli.Command{
-		Name: "drain", Usage: "move everything off a broker", UsageText: "kraftgo node drain BROKER [flags]",
+		Name: "drain", Usage: "move all replicas off a broker", UsageText: "kraftgo node drain BROKER [flags]",
 		Description: cmdline.Example("  kraftgo node drain 3 --watch") +
 			"\n\nThe broker is cordoned first, and stays so until 'kraftgo node uncordon 3'. The replicas of a partition stay spread over the racks\nwhere possible. If the broker is down or was removed, its replicas are copied from others that are in sync.",
 		Flags:  connection.Flags(moving.Flags()...),
@@ -24,9 +24,9 @@ func drainCommand() *cli.Command {
 
 func decommissionCommand() *cli.Command {
 	return &cli.Command{
-		Name: "decommission", Usage: "move everything off a broker, and take it out of the cluster", UsageText: "kraftgo node decommission BROKER --watch [flags]",
+		Name: "decommission", Usage: "move all replicas off a broker, and remove it from the cluster", UsageText: "kraftgo node decommission BROKER --watch [flags]",
 		Description: cmdline.Example("  kraftgo node decommission 3 --watch") +
-			"\n\nIf the broker runs kraftgo, it stops when it is out of the cluster. Without --watch the command only begins the moves; run it\nagain when they are complete, to take the broker out.",
+			"\n\nIf the broker runs kraftgo, it stops when it is out of the cluster. Without --watch the command only starts the reassignments; run it\nagain when they are complete, to remove the broker.",
 		Flags:  connection.Flags(moving.Flags()...),
 		Action: exit.EndOnSignal(func(c *cli.Context) error { return drainOrDecommission(c, (*operate.Client).Decommission) }),
 	}

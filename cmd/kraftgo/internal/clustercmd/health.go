@@ -23,22 +23,22 @@ import (
 
 const healthHelp = `Example:
 
-  kraftgo cluster health || echo 'look after it'
+  kraftgo cluster health || echo 'needs attention'
   kraftgo cluster health --wait 5m
   kraftgo cluster health --watch
   kraftgo cluster health --format json
 
 The command needs only one broker that answers, and reports the brokers that are down. Each problem has its cause and the next
 step. With --format json, the list "details" has all partitions of each problem. --wait ends with exit code 0 as soon as the
-cluster is well, and with 2 and the problems that are left when the time is over. With --watch and json, each report is a line.`
+cluster is healthy, and with 2 and the problems that are left when the time is over. With --watch and json, each report is a line.`
 
 func healthCommand() *cli.Command {
 	return &cli.Command{
-		Name: "health", Usage: "check the cluster; exit code 0 if it is well, 2 if not", UsageText: "kraftgo cluster health [--watch | --wait [TIME]] [flags]",
+		Name: "health", Usage: "check the cluster; exit code 0 if it is healthy, 2 if not", UsageText: "kraftgo cluster health [--watch | --wait [TIME]] [flags]",
 		Description: healthHelp,
 		Flags: connection.Flags(output.FormatFlag(),
-			&cli.BoolFlag{Name: "watch", Usage: "go on, and print the report again whenever it has changed"},
-			&cli.GenericFlag{Name: "wait", Usage: "wait until the cluster is well, for at most `[TIME]`", Value: &cmdline.OptionalTime{}}),
+			&cli.BoolFlag{Name: "watch", Usage: "keep running, and print the report again whenever it has changed"},
+			&cli.GenericFlag{Name: "wait", Usage: "wait until the cluster is healthy, for at most `[TIME]`", Value: &cmdline.OptionalTime{}}),
 		Action: clusterHealth,
 	}
 }

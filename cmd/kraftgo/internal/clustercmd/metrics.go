@@ -15,7 +15,7 @@ func MetricsCommand() *cli.Command {
 		Usage: "print a dashboard, alerts and a scrape configuration for Prometheus and Grafana",
 		Subcommands: []*cli.Command{
 			{
-				Name: "scrape", Usage: "print a configuration of Prometheus that scrapes the brokers of a cluster", UsageText: "kraftgo metrics scrape [--job NAME] [flags]",
+				Name: "scrape", Usage: "print a Prometheus configuration that scrapes the brokers of a cluster", UsageText: "kraftgo metrics scrape [--job NAME] [flags]",
 				Description: cmdline.Example("  kraftgo metrics scrape -b 127.0.0.1:9092 > prometheus.yml") +
 					"\n\nThe comments in the configuration say what is left to do, for example if Prometheus cannot reach a broker. If no broker answers,\nthe command prints a template, and the exit code is 2.",
 				Flags: connection.Flags(

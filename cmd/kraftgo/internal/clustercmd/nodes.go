@@ -40,7 +40,7 @@ func NodeCommand() *cli.Command {
 			drainCommand(),
 			decommissionCommand(),
 			{
-				Name: "remove", Usage: "forget a broker that is gone for good", UsageText: "kraftgo node remove BROKER [flags]",
+				Name: "remove", Usage: "unregister a broker that is permanently gone", UsageText: "kraftgo node remove BROKER [flags]",
 				Description: cmdline.Example("  kraftgo node remove 3") + "\n\nThe broker must be down and hold no partition. With --force, it may still run and hold partitions: then it stops, and partitions\nthat no other broker holds are lost with its directory. If a node is started from that directory later, the cluster refuses it,\nunless it is started with --readmit.",
 				Flags:       connection.Flags(output.FormatFlag(), &cli.BoolFlag{Name: "force", Usage: "remove the broker even if it runs or holds partitions"}),
 				Action:      nodeRemove,

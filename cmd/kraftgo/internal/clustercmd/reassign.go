@@ -26,14 +26,14 @@ import (
 func ReassignCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "reassign",
-		Usage: "move replicas between brokers",
+		Usage: "reassign partitions: move replicas between brokers",
 		Subcommands: []*cli.Command{
 			{
-				Name: "plan", Usage: "show which replicas to move, and why", UsageText: "kraftgo reassign plan [--drain BROKER]... [--spread] [--racks] [flags]",
+				Name: "plan", Usage: "plan a reassignment: show which replicas to move, and why", UsageText: "kraftgo reassign plan [--drain BROKER]... [--spread] [--racks] [flags]",
 				Description: cmdline.Example("  kraftgo reassign plan --spread --out plan.json\n  kraftgo reassign plan --drain 3 --topic orders") +
 					"\n\nNothing is changed. Kafka's kafka-reassign-partitions can also read the file of --out.",
 				Flags: connection.Flags(output.FormatFlag(),
-					cmdline.RepeatedFlag("drain", "leave nothing on `BROKER`"),
+					cmdline.RepeatedFlag("drain", "move all replicas off `BROKER`"),
 					&cli.BoolFlag{Name: "spread", Usage: "give each broker its share of the bytes, replicas and leaders, for example after a new broker has joined"},
 					&cli.BoolFlag{Name: "racks", Usage: "put the replicas of a partition on as many racks as there are"},
 					cmdline.RepeatedFlag("topic", "plan for this `TOPIC` only"),
@@ -42,28 +42,28 @@ func ReassignCommand() *cli.Command {
 				Action: reassignPlan,
 			},
 			{
-				Name: "apply", Usage: "carry out a plan", UsageText: "kraftgo reassign apply FILE [flags]",
+				Name: "apply", Usage: "execute a reassignment plan", UsageText: "kraftgo reassign apply FILE [flags]",
 				Description: cmdline.Example("  kraftgo reassign apply plan.json --watch --throttle 20MB") +
-					"\n\nFILE is '-' for standard input. Without --watch all moves are begun at once, and 'reassign status' shows how far they are.\nlog_dirs in the plan chooses the log directory of each replica.",
+					"\n\nFILE is '-' for standard input. Without --watch all reassignments start at once, and 'reassign status' shows their progress.\nlog_dirs in the plan chooses the log directory of each replica.",
 				Flags:  connection.Flags(moving.Flags()...),
 				Action: exit.EndOnSignal(reassignApply),
 			},
 			{
-				Name: "status", Usage: "show what is being moved", UsageText: "kraftgo reassign status [flags]",
+				Name: "status", Usage: "show the reassignments in progress", UsageText: "kraftgo reassign status [flags]",
 				Description: cmdline.Example("  kraftgo reassign status --format json"),
 				Flags:       connection.Flags(output.FormatFlag()),
 				Action:      reassignStatus,
 			},
 			{
-				Name: "cancel", Usage: "cancel moves that are under way; the partitions go back to the replicas that they had", UsageText: "kraftgo reassign cancel TOPIC[:PARTITION]... [flags]",
+				Name: "cancel", Usage: "cancel reassignments in progress; the partitions go back to the replicas that they had", UsageText: "kraftgo reassign cancel TOPIC[:PARTITION]... [flags]",
 				Description: cmdline.Example("  kraftgo reassign cancel orders\n  kraftgo reassign cancel --all"),
-				Flags:       connection.Flags(&cli.BoolFlag{Name: "all", Usage: "everything that is under way"}),
+				Flags:       connection.Flags(&cli.BoolFlag{Name: "all", Usage: "all reassignments in progress"}),
 				Action:      reassignCancel,
 			},
 			{
-				Name: "unthrottle", Usage: "take throttles away", UsageText: "kraftgo reassign unthrottle [flags]",
+				Name: "unthrottle", Usage: "remove replication throttles", UsageText: "kraftgo reassign unthrottle [flags]",
 				Description: cmdline.Example("  kraftgo reassign unthrottle") +
-					"\n\nTakes away what --throttle, or Kafka's kafka-reassign-partitions, has set on topics and on brokers that run. Moves that are under\nway go on.",
+					"\n\nRemoves the throttles that --throttle, or Kafka's kafka-reassign-partitions, has set on topics and on running brokers.\nReassignments in progress continue.",
 				Flags:  connection.Flags(),
 				Action: reassignUnthrottle,
 			},
@@ -72,7 +72,7 @@ func ReassignCommand() *cli.Command {
 }
 
 func rateFlag() cli.Flag {
-	return &cli.StringFlag{Name: "rate", Value: "50MB", Usage: "estimate the time with so many `BYTES` a second into each broker"}
+	return &cli.StringFlag{Name: "rate", Value: "50MB", Usage: "estimate the time with this many `BYTES` per second into each broker"}
 }
 
 // planFile is the file that 'reassign plan' writes. Kafka's kafka-reassign-partitions reads and

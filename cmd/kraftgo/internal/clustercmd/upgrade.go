@@ -20,16 +20,16 @@ func upgradeCommand() *cli.Command {
 		Description: cmdline.Example("  kraftgo cluster upgrade status\n  kraftgo cluster upgrade finalize"),
 		Subcommands: []*cli.Command{
 			{
-				Name: "status", Usage: "show finalized levels, and those that the brokers support", UsageText: "kraftgo cluster upgrade status [flags]",
+				Name: "status", Usage: "show finalized feature levels, and those that the brokers support", UsageText: "kraftgo cluster upgrade status [flags]",
 				Description: cmdline.Example("  kraftgo cluster upgrade status --format json"),
 				Flags:       connection.Flags(output.FormatFlag()),
 				Action:      upgradeStatus,
 			},
 			{
-				Name: "finalize", Usage: "let brokers write what older versions do not know; there is no way back to an older kraftgo",
+				Name: "finalize", Usage: "raise the feature level, so that brokers use new formats; a downgrade is impossible afterwards",
 				UsageText:   "kraftgo cluster upgrade finalize [flags]",
-				Description: cmdline.Example("  kraftgo cluster upgrade finalize --dry-run") + "\n\nIt raises " + operate.LevelFeature + " to the highest level that all brokers support, and says what that turns on.",
-				Flags: connection.Flags(output.FormatFlag(), &cli.BoolFlag{Name: "dry-run", Usage: "say what would be done, and do nothing"},
+				Description: cmdline.Example("  kraftgo cluster upgrade finalize --dry-run") + "\n\nIt raises " + operate.LevelFeature + " to the highest feature level that all brokers support, and says what that turns on.",
+				Flags: connection.Flags(output.FormatFlag(), &cli.BoolFlag{Name: "dry-run", Usage: "show what would be done, and change nothing"},
 					&cli.BoolFlag{Name: "all", Usage: "change nothing, and exit with 2, if some brokers run an older version than others"}),
 				Action: upgradeFinalize,
 			},

@@ -24,7 +24,7 @@ func ExportCommand() *cli.Command {
 		Description: cmdline.Example("  kraftgo export --out cluster.yaml\n  kraftgo export --only topics,acls") +
 			"\n\n'kraftgo apply' reads the result. It has no passwords, no internal topics, and only the settings that differ by topic or group.",
 		Flags: connection.Flags(
-			&cli.StringFlag{Name: "only", Usage: "write only these `SECTIONS`, with commas: topics, groups, users, acls, quotas, subjects"},
+			&cli.StringFlag{Name: "only", Usage: "write only these comma-separated `SECTIONS`: topics, groups, users, acls, quotas, subjects"},
 			&cli.StringFlag{Name: "format", Value: "yaml", Usage: "`FORMAT`: yaml or json"}),
 		Action: export,
 	}

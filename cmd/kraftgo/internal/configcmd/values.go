@@ -36,7 +36,7 @@ func configValueCommands() []*cli.Command {
 			Flags:       connection.Flags(), Action: configSet,
 		},
 		{
-			Name: "unset", Usage: "return settings to their defaults", UsageText: "kraftgo config unset RESOURCE SETTING... [flags]",
+			Name: "unset", Usage: "reset settings to their defaults", UsageText: "kraftgo config unset RESOURCE SETTING... [flags]",
 			Description: cmdline.Example("  kraftgo config unset topic orders retention.ms") + resourceHelp,
 			Flags:       connection.Flags(), Action: configUnset,
 		},

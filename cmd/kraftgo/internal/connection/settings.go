@@ -21,7 +21,7 @@ func Flags(own ...cli.Flag) []cli.Flag {
 	return append(own,
 		&cli.StringFlag{
 			Name: "bootstrap-server", Aliases: []string{"b"}, EnvVars: []string{"KRAFTGO_BOOTSTRAP_SERVER"}, Value: "127.0.0.1:9092",
-			Usage: "any broker, `HOST:PORT`; several with commas",
+			Usage: "any broker, `HOST:PORT`, or a comma-separated list",
 		},
 		&cli.StringFlag{
 			Name: "command-config", EnvVars: []string{"KRAFTGO_COMMAND_CONFIG"},
@@ -29,7 +29,7 @@ func Flags(own ...cli.Flag) []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "profile", EnvVars: []string{"KRAFTGO_PROFILE"},
-			Usage: "take the addresses and properties of the profile `NAME` ('kraftgo profile set')",
+			Usage: "use the addresses and properties of the profile `NAME` ('kraftgo profile set')",
 		},
 		VerboseFlag())
 }

@@ -27,9 +27,9 @@ const deadLettersHelp = `Example:
   kraftgo group dead-letters workers --from -1h --format json
 
 A share group writes a dead letter for each record that was rejected or delivered too often, if its setting
-errors.deadletterqueue.topic.name names a topic. Letters of other groups in that topic are left out.
+errors.deadletterqueue.topic.name names a topic. Dead letters of other groups in that topic are left out.
 
-LETTER and ORIGIN are TOPIC:PARTITION@OFFSET. If a letter has no copy of its record, that is read from the origin. The table
+LETTER and ORIGIN are TOPIC:PARTITION@OFFSET. If a dead letter has no copy of its record, the record is read from the origin. The table
 has the beginnings of keys and values, and JSON has the whole records.
 
 --partition, --from and --until choose a part of the dead letter topic. PLACE is as in 'kraftgo consume'.`
@@ -40,13 +40,13 @@ const resendHelp = `Example:
   kraftgo group resend workers --to-topic jobs --from -1h --yes
   kraftgo group resend workers --to-topic jobs --partition 0 --from offset:7 --until offset:8 --yes
 
-Records keep their key, value and own headers, and get a new time. In the topic from which they came they keep their
+Records keep their key, value and own headers, and get a new timestamp. In the topic from which they came they keep their
 partition. Every group that reads the topic gets them, and a warning names the others.
 
-If a letter has no copy of its record, that is read from the origin. If the origin does not have it any more, the letter is
+If a dead letter has no copy of its record, the record is read from the origin. If the origin does not have it any more, the letter is
 named, the others are sent, and the exit code is 2.
 
-The letters stay where they are, and nothing marks them as sent: a second run sends the same records again. To send each
+The dead letters stay where they are, and nothing marks them as sent: a second run sends the same records again. To send each
 once, give one run --until TIME, and the next --from with the same time.`
 
 // letterFlags returns a command's own flags, and those that choose dead letters.
@@ -55,14 +55,14 @@ func letterFlags(own ...cli.Flag) []cli.Flag {
 		&cli.StringFlag{Name: "from", Usage: "begin at `PLACE`: start, offset:N or a time", DefaultText: "start"},
 		&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "end"},
 		&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N` of the dead letter topic; may be repeated"},
-		&cli.StringFlag{Name: "dead-letter-topic", Usage: "read the letters in `TOPIC`", DefaultText: "the group's setting"},
+		&cli.StringFlag{Name: "dead-letter-topic", Usage: "read the dead letters in `TOPIC`", DefaultText: "the group's setting"},
 		output.FormatFlag())...)
 }
 
 func deadLettersCommand() *cli.Command {
 	return &cli.Command{
-		Name: "dead-letters", Usage: "list the records that a share group has given up", UsageText: "kraftgo group dead-letters GROUP [flags]", Description: deadLettersHelp,
-		Flags:  letterFlags(&cli.IntFlag{Name: "count", Usage: "end after `N` letters", DefaultText: "no limit"}),
+		Name: "dead-letters", Usage: "list the records in a share group's dead letter queue", UsageText: "kraftgo group dead-letters GROUP [flags]", Description: deadLettersHelp,
+		Flags:  letterFlags(&cli.IntFlag{Name: "count", Usage: "end after `N` dead letters", DefaultText: "no limit"}),
 		Action: groupDeadLetters,
 	}
 }
@@ -70,7 +70,7 @@ func deadLettersCommand() *cli.Command {
 func resendCommand() *cli.Command {
 	return &cli.Command{
 		Name: "resend", Usage: "send the records of dead letters again; without --yes only count them", UsageText: "kraftgo group resend GROUP --to-topic TOPIC [--yes] [flags]", Description: resendHelp,
-		Flags:  letterFlags(&cli.StringFlag{Name: "to-topic", Usage: "write the records to `TOPIC`, which must exist"}, &cli.BoolFlag{Name: "yes", Usage: "do it"}),
+		Flags:  letterFlags(&cli.StringFlag{Name: "to-topic", Usage: "write the records to `TOPIC`, which must exist"}, &cli.BoolFlag{Name: "yes", Usage: "apply the change"}),
 		Action: exit.EndOnSignal(groupResend),
 	}
 }

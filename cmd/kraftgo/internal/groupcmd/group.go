@@ -24,12 +24,12 @@ import (
 func Command() *cli.Command {
 	return &cli.Command{
 		Name:  "group",
-		Usage: "list, describe, reset and delete groups of consumers",
+		Usage: "list, describe, reset and delete consumer groups",
 		Subcommands: []*cli.Command{
 			{
 				Name: "list", Aliases: []string{"ls"}, Usage: "list groups", UsageText: "kraftgo group list [flags]",
 				Description: cmdline.Example("  kraftgo group list\n  kraftgo group list --lag"),
-				Flags:       connection.Flags(&cli.BoolFlag{Name: "lag", Usage: "also how many records each group has not read, and how old the first of them is"}, output.FormatFlag()),
+				Flags:       connection.Flags(&cli.BoolFlag{Name: "lag", Usage: "also show each group's lag, and the age of its oldest unread record"}, output.FormatFlag()),
 				Action:      groupList,
 			},
 			{
@@ -37,18 +37,18 @@ func Command() *cli.Command {
 				Description: cmdline.Example("  kraftgo group describe billing\n  kraftgo group describe billing --format json\n  kraftgo group describe --all --lag"),
 				Flags: connection.Flags(
 					&cli.BoolFlag{Name: "all", Usage: "describe all groups; with --lag also the total lag of all groups"},
-					&cli.BoolFlag{Name: "lag", Usage: "also the total lag of the group, and the age of the oldest unread record in the group and in each partition"},
+					&cli.BoolFlag{Name: "lag", Usage: "also show the total lag of the group, and the age of the oldest unread record in the group and in each partition"},
 					output.FormatFlag()),
 				Action: groupDescribe,
 			},
 			{
-				Name: "reset", Usage: "set new offsets for a group; without --execute only show them", UsageText: "kraftgo group reset GROUP --topic TOPIC --to PLACE [--execute] [flags]",
-				Description: cmdline.Example("  kraftgo group reset billing --topic orders --to start\n  kraftgo group reset billing --topic orders --to -2h --execute\n"+
-					"  kraftgo group reset billing --all-topics --shift -100 --execute\n  kraftgo group reset billing-test --from-group billing --execute\n"+
-					"  kraftgo group reset billing --from-file offsets.csv --execute\n  kraftgo group reset workers --share --topic jobs --to start --execute") +
+				Name: "reset", Usage: "set new offsets for a group; without --yes only show them", UsageText: "kraftgo group reset GROUP --topic TOPIC --to PLACE [--yes] [flags]",
+				Description: cmdline.Example("  kraftgo group reset billing --topic orders --to start\n  kraftgo group reset billing --topic orders --to -2h --yes\n"+
+					"  kraftgo group reset billing --all-topics --shift -100 --yes\n  kraftgo group reset billing-test --from-group billing --yes\n"+
+					"  kraftgo group reset billing --from-file offsets.csv --yes\n  kraftgo group reset workers --share --topic jobs --to start --yes") +
 					"\n\nThe group must have no members. Offsets outside a partition's log are moved to its nearer end.\n\n" +
-					"A share group gets new start offsets, and all records from there on are delivered anew, also those that were accepted or dead.\n" +
-					"Dead letters that are not written yet are given up.\n\n" +
+					"A share group gets new start offsets, and all records from there on are redelivered, even accepted or dead-lettered ones.\n" +
+					"Dead letters that are not written yet are discarded.\n\n" +
 					"A file has a line 'topic,partition,offset' for each partition, as 'kraftgo group export' and Kafka's kafka-consumer-groups write it.",
 				Flags: connection.Flags(
 					&cli.StringFlag{Name: "to", Usage: "the new `PLACE`: start, end, offset:N or a time"},
@@ -56,10 +56,10 @@ func Command() *cli.Command {
 					&cli.StringFlag{Name: "from-group", Usage: "take the offsets of `GROUP`"},
 					&cli.StringFlag{Name: "from-file", Usage: "take the offsets in `FILE`; - is the standard input"},
 					cmdline.RepeatedFlag("topic", "move the offsets in `TOPIC`"),
-					&cli.BoolFlag{Name: "all-topics", Usage: "move the offsets in all topics in which the group has some"},
+					&cli.BoolFlag{Name: "all-topics", Usage: "move the offsets in all topics in which the group has committed offsets"},
 					&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
 					&cli.BoolFlag{Name: "share", Usage: "if the group does not exist, create a share group"},
-					&cli.BoolFlag{Name: "execute", Aliases: []string{"yes"}, Usage: "do it"},
+					&cli.BoolFlag{Name: "execute", Aliases: []string{"yes"}, Usage: "apply the change"},
 					output.FormatFlag()),
 				Action: groupReset,
 			},

@@ -22,7 +22,7 @@ func groupKickCommand() *cli.Command {
 		Description: cmdline.Example("  kraftgo group kick billing billing-pod-2\n  kraftgo group kick billing --all --dry-run") +
 			"\n\nMEMBER is a member id or an instance id, as 'kraftgo group describe' shows them. One that begins with - must come last, after --. A member that is alive joins again; " +
 			"until it notices that it was removed, it may process the same records as the next owner of its partitions.",
-		Flags:  connection.Flags(&cli.BoolFlag{Name: "all", Usage: "remove all members"}, &cli.BoolFlag{Name: "dry-run", Usage: "only show who would be removed"}),
+		Flags:  connection.Flags(&cli.BoolFlag{Name: "all", Usage: "remove all members"}, &cli.BoolFlag{Name: "dry-run", Usage: "only show which members would be removed"}),
 		Action: groupKick,
 	}
 }

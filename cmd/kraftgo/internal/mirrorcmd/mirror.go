@@ -28,11 +28,11 @@ const mirrorCreateHelp = `Example:
   kraftgo mirror create old --from kafka-1:9092 --from-config old.properties --acls --quotas
   kraftgo mirror create shop --from kafka-1:9092 --topics 'orders|payments\..*' --rate 50MB
 
-Run it against the cluster that gets the records. Its brokers copy the topics with their offsets, and follow new topics,
+Run it against the target cluster. Its brokers copy the topics with their offsets, and follow new topics,
 settings and the offsets of groups. The topics can be read here, and refuse writes until 'kraftgo mirror cutover'.
 
-The command reads the files that the properties name, and sends their contents. The cluster stores the login encrypted,
-and never shows it. With --dry-run, the exit code is 2 if the login lacks a right at the source.`
+The command reads the files that the properties name, and sends their contents. The cluster stores the credentials encrypted,
+and never shows them. With --dry-run, the exit code is 2 if their user lacks a permission at the source.`
 
 const mirrorAlterHelp = `Example:
 
@@ -40,8 +40,8 @@ const mirrorAlterHelp = `Example:
   kraftgo mirror alter old --from-config new-password.properties
   kraftgo mirror alter old --acls=false --rate 0
 
-Only what the flags name changes. --from-config replaces the whole login, and the addresses if the file has some. Other
-addresses need the login again.`
+Only what the flags name changes. --from-config replaces all credentials, and the addresses if the file has some. Other
+addresses need the credentials again.`
 
 // Command returns 'kraftgo mirror'.
 func Command() *cli.Command {
@@ -51,20 +51,20 @@ func Command() *cli.Command {
 		Description: cmdline.Example("  kraftgo mirror create old --from kafka-1:9092\n  kraftgo mirror status old --watch\n  kraftgo mirror cutover old"),
 		Subcommands: []*cli.Command{
 			{
-				Name: "create", Usage: "begin to copy topics and groups from another cluster", UsageText: "kraftgo mirror create NAME --from HOST:PORT [flags]",
+				Name: "create", Usage: "start replicating topics and groups from another cluster", UsageText: "kraftgo mirror create NAME --from HOST:PORT [flags]",
 				Description: mirrorCreateHelp,
 				Flags: mirrorFlags(
-					&cli.BoolFlag{Name: "reverse", Usage: "continue the topics that exist here, which the source has taken over from this cluster in a cut-over"},
-					&cli.BoolFlag{Name: "dry-run", Usage: "only list what would be copied, the room that it needs, and the missing rights"}),
+					&cli.BoolFlag{Name: "reverse", Usage: "continue the topics that exist here, which the source has taken over from this cluster in a cutover"},
+					&cli.BoolFlag{Name: "dry-run", Usage: "only list what would be copied, the disk space that it needs, and the missing permissions"}),
 				Action: mirrorCreate,
 			},
 			{
-				Name: "alter", Usage: "change what a mirror copies, its rate or its login", UsageText: "kraftgo mirror alter NAME [flags]",
+				Name: "alter", Usage: "change what a mirror copies, its throttle or its credentials", UsageText: "kraftgo mirror alter NAME [flags]",
 				Description: mirrorAlterHelp, Flags: mirrorFlags(), Action: mirrorAlter,
 			},
 			mirrorListCommand(), mirrorStatusCommand(),
-			mirrorChangeCommand("pause", "stop copying for now", "", (*operate.Client).PauseMirror, "is paused"),
-			mirrorChangeCommand("resume", "go on copying", "It also ends a cut-over that was interrupted, and checks stopped partitions again unless they have diverged.",
+			mirrorChangeCommand("pause", "pause replication", "", (*operate.Client).PauseMirror, "is paused"),
+			mirrorChangeCommand("resume", "resume replication", "It also ends a cutover that was interrupted, and checks stopped partitions again unless they have diverged.",
 				(*operate.Client).ResumeMirror, "is resumed"),
 			mirrorVerifyCommand(), cutoverCommand(), failoverCommand(),
 			mirrorChangeCommand("delete", "delete a mirror, and keep its topics",
@@ -77,7 +77,7 @@ func Command() *cli.Command {
 // mirrorFlags returns the flags that 'mirror create' and 'mirror alter' share, and the command's own.
 func mirrorFlags(own ...cli.Flag) []cli.Flag {
 	return connection.Flags(append(append([]cli.Flag{
-		&cli.StringFlag{Name: "from", Usage: "brokers of the source, `HOST:PORT`; several with commas", DefaultText: "bootstrap.servers of --from-config"},
+		&cli.StringFlag{Name: "from", Usage: "brokers of the source, `HOST:PORT`, or a comma-separated list", DefaultText: "bootstrap.servers of --from-config"},
 		&cli.StringFlag{Name: "from-config", Usage: "read Kafka's client properties for the source from `FILE`"},
 		&cli.StringFlag{Name: "from-profile", Usage: "take the addresses and properties of the source from the profile `NAME`"},
 		&cli.StringFlag{Name: "topics", Usage: "copy the topics whose whole name matches `REGEX`", DefaultText: "all"},
@@ -86,9 +86,9 @@ func mirrorFlags(own ...cli.Flag) []cli.Flag {
 		&cli.StringFlag{Name: "exclude-groups", Usage: "leave out the groups whose whole name matches `REGEX`"},
 		&cli.BoolFlag{Name: "acls", Usage: "copy ACLs too"},
 		&cli.BoolFlag{Name: "quotas", Usage: "copy quotas too"},
-		&cli.StringFlag{Name: "registry", Usage: "copy all schemas of the registry at `URL` too, with their ids; its login is in --from-config"},
+		&cli.StringFlag{Name: "registry", Usage: "copy all schemas of the registry at `URL` too, with their ids; its credentials are in --from-config"},
 		&cli.BoolFlag{Name: "follow-deletes", Usage: "delete records here that the source has trimmed, and follow a shortened retention"},
-		&cli.StringFlag{Name: "rate", Usage: "each broker fetches at most so many `BYTES` a second", DefaultText: "0, no limit"},
+		&cli.StringFlag{Name: "rate", Usage: "each broker fetches at most this many `BYTES` per second", DefaultText: "0, no limit"},
 	}, own...), output.FormatFlag())...)
 }
 

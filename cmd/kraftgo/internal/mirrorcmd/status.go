@@ -26,7 +26,7 @@ const mirrorStatusHelp = `Example:
   kraftgo mirror status
   kraftgo mirror status old --watch
 
-The exit code is 2 if a mirror has a problem, or the source has got records after a cut-over. RECORDS counts offsets, and
+The exit code is 2 if a mirror has a problem, or the source has received records after a cutover. RECORDS counts offsets, and
 BYTES is an estimate. With --format json, it prints one mirror if NAME is given and otherwise a list; with --watch, each
 report is a line.`
 
@@ -47,9 +47,9 @@ func mirrorListCommand() *cli.Command {
 
 func mirrorStatusCommand() *cli.Command {
 	return &cli.Command{
-		Name: "status", Usage: "show how far each topic is behind, and what is not copied", UsageText: "kraftgo mirror status [NAME] [--watch] [flags]",
+		Name: "status", Usage: "show the replication lag of each topic, and what is not copied", UsageText: "kraftgo mirror status [NAME] [--watch] [flags]",
 		Description: mirrorStatusHelp,
-		Flags:       connection.Flags(&cli.BoolFlag{Name: "watch", Usage: "go on, and print the status again whenever it has changed"}, output.FormatFlag()),
+		Flags:       connection.Flags(&cli.BoolFlag{Name: "watch", Usage: "keep running, and print the status again whenever it has changed"}, output.FormatFlag()),
 		Action:      mirrorStatus,
 	}
 }

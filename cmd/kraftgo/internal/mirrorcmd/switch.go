@@ -61,13 +61,13 @@ const maxBootstrapServers = 3
 
 func cutoverCommand() *cli.Command {
 	return &cli.Command{
-		Name: "cutover", Usage: "make mirrored topics writable, when nothing is missing", UsageText: "kraftgo mirror cutover NAME [TOPIC...] [flags]",
+		Name: "cutover", Usage: "make mirrored topics writable, once they have caught up", UsageText: "kraftgo mirror cutover NAME [TOPIC...] [flags]",
 		Description: cutoverHelp,
 		Flags: connection.Flags(
 			&cli.DurationFlag{Name: "quiet", Value: 2 * time.Second, Usage: "the source must not change for this `TIME`, at most " + maxQuiet.String()},
-			&cli.BoolFlag{Name: "wait", Usage: "wait for the clients of the source to stop, in place of a refusal"},
+			&cli.BoolFlag{Name: "wait", Usage: "wait for the clients of the source to stop, instead of refusing"},
 			&cli.DurationFlag{Name: "timeout", Usage: "give up if records are still missing after this `TIME`", DefaultText: "no limit"},
-			&cli.BoolFlag{Name: "accept-defaults", Usage: "go on although a default of the brokers here deletes more than the source's"},
+			&cli.BoolFlag{Name: "accept-defaults", Usage: "continue even if a default of the brokers here deletes more than the source's"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "check once, and change nothing"},
 			output.FormatFlag()),
 		Action: exit.EndOnSignal(mirrorCutover),

@@ -18,7 +18,7 @@ import (
 // all such commands have.
 func Flags(own ...cli.Flag) []cli.Flag {
 	return append(own,
-		&cli.BoolFlag{Name: "watch", Usage: "wait until all moves are complete, and show progress; after Ctrl-C the moves under way go on"},
+		&cli.BoolFlag{Name: "watch", Usage: "wait until all reassignments are complete, and show progress; after Ctrl-C those in progress continue"},
 		&cli.IntFlag{
 			Name: "at-a-time", Value: operate.DefaultAtATime, Usage: "with --watch, move at most this many large `PARTITIONS` at a time, and small ones beside them",
 			// Checked before the command sends a request. A drain first cordons its broker, and a
@@ -31,7 +31,7 @@ func Flags(own ...cli.Flag) []cli.Flag {
 			},
 		},
 		&cli.StringFlag{
-			Name: "throttle", Usage: "copy at most so many `BYTES` a second from each broker, and as many to each. With --watch, the limit ends when all moves are complete; otherwise, or after Ctrl-C or an error, 'reassign unthrottle' ends it",
+			Name: "throttle", Usage: "throttle replication to this many `BYTES` per second out of each broker, and into each. With --watch, the throttle is removed when all reassignments are complete; otherwise, or after Ctrl-C or an error, 'reassign unthrottle' removes it",
 			// Checked before the command sends a request. A drain first cordons its broker, and a
 			// wrong value that was found later would leave the broker cordoned.
 			Action: func(_ *cli.Context, value string) error {

@@ -21,7 +21,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
-const benchHelp = "\n\nWithout TOPIC, a topic is made for the measurement, and deleted after it.\nCtrl-C ends the measurement early, with the result so far."
+const benchHelp = "\n\nWithout TOPIC, a topic is created for the measurement, and deleted after it.\nCtrl-C ends the measurement early, with the result so far."
 
 // BenchCommand returns 'kraftgo size'.
 func BenchCommand() *cli.Command {
@@ -29,39 +29,39 @@ func BenchCommand() *cli.Command {
 	duration := &cli.DurationFlag{Name: "duration", Value: 10 * time.Second, Usage: "how long, a `TIME` as 30s or 5m"}
 	records := &cli.Int64Flag{Name: "records", Usage: "end after `N` records", DefaultText: "no limit"}
 	clients := &cli.IntFlag{Name: "clients", Value: 1, Usage: "`N` clients at the same time, each with its own connections"}
-	partitions := &cli.IntFlag{Name: "partitions", Value: 6, Usage: "number of `PARTITIONS` of the topic that is made if you name none"}
-	replicas := &cli.IntFlag{Name: "replicas", Value: -1, Usage: "number of `REPLICAS` of each of these partitions; -1: the broker's default", DefaultText: "the broker's"}
+	partitions := &cli.IntFlag{Name: "partitions", Value: 6, Usage: "number of `PARTITIONS` of the topic that is created if you name none"}
+	replicas := &cli.IntFlag{Name: "replicas", Value: -1, Usage: "the replication factor of that topic, in `REPLICAS` per partition; -1: the broker's default", DefaultText: "the broker's"}
 	byPartition := &cli.BoolFlag{Name: "by-partition", Usage: "also print each partition"}
 	writing := []cli.Flag{
-		&cli.StringFlag{Name: "acks", Value: "all", Usage: "which `REPLICAS` must acknowledge a record: all (those in sync) or 1 (the leader)"},
+		&cli.StringFlag{Name: "acks", Value: "all", Usage: "which `REPLICAS` must acknowledge a record: all (the in-sync replicas) or 1 (the leader)"},
 		&cli.StringFlag{Name: "compression", Value: "none", Usage: "`CODEC`: none, gzip, snappy, lz4 or zstd"},
 		&cli.DurationFlag{Name: "linger", Usage: "how long a batch waits for more records, a `TIME`", DefaultText: "not at all"},
 	}
 	common := []cli.Flag{duration, records, clients, partitions, replicas, byPartition, output.FormatFlag()}
 	return &cli.Command{
-		Name: "bench", Usage: "measure how fast a cluster takes and returns records",
+		Name: "bench", Usage: "measure the throughput and latency of a cluster",
 		Subcommands: []*cli.Command{
 			{
-				Name: "produce", Usage: "write records, and measure the rate and the time to the acknowledgement", UsageText: "kraftgo bench produce [TOPIC] [flags]",
+				Name: "produce", Usage: "write records, and measure throughput and acknowledgement latency", UsageText: "kraftgo bench produce [TOPIC] [flags]",
 				Description: cmdline.Example("  kraftgo bench produce\n  kraftgo bench produce --rate 5000 --duration 1m --by-partition") + benchHelp +
-					"\n\nWithout --rate, the times include the wait in the client's buffer.",
+					"\n\nWithout --rate, the latencies include the wait in the client's buffer.",
 				Flags: connection.Flags(slices.Concat([]cli.Flag{
-					size, &cli.Float64Flag{Name: "rate", Usage: "`N` records a second", DefaultText: "as many as the cluster takes"},
+					size, &cli.Float64Flag{Name: "rate", Usage: "`N` records per second", DefaultText: "as many as the cluster accepts"},
 				}, writing, common)...),
 				Action: func(c *cli.Context) error { return bench(c, loadtest.Produce) },
 			},
 			{
-				Name: "consume", Usage: "read the records of a topic, and measure the rate", UsageText: "kraftgo bench consume [TOPIC] [flags]",
+				Name: "consume", Usage: "read the records of a topic, and measure throughput", UsageText: "kraftgo bench consume [TOPIC] [flags]",
 				Description: cmdline.Example("  kraftgo bench consume orders\n  kraftgo bench consume orders --clients 3 --format json") + benchHelp +
 					"\n\nWithout TOPIC, the command first writes the records to read. This takes the whole --duration, or until --records are written.",
 				Flags:  connection.Flags(slices.Concat([]cli.Flag{size}, common)...),
 				Action: func(c *cli.Context) error { return bench(c, loadtest.Consume) },
 			},
 			{
-				Name: "latency", Usage: "write and read records, and measure how long each is under way", UsageText: "kraftgo bench latency [TOPIC] [flags]",
+				Name: "latency", Usage: "write and read records, and measure end-to-end latency", UsageText: "kraftgo bench latency [TOPIC] [flags]",
 				Description: cmdline.Example("  kraftgo bench latency\n  kraftgo bench latency --rate 1000 --partitions 30 --by-partition") + benchHelp,
 				Flags: connection.Flags(slices.Concat([]cli.Flag{
-					size, &cli.Float64Flag{Name: "rate", Value: 100, Usage: "`N` records a second"},
+					size, &cli.Float64Flag{Name: "rate", Value: 100, Usage: "`N` records per second"},
 				}, writing, common)...),
 				Action: func(c *cli.Context) error { return bench(c, loadtest.EndToEnd) },
 			},

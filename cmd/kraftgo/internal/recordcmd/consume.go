@@ -53,19 +53,19 @@ Ctrl-C ends the command with exit code 0. With --group, it first commits its off
 group.id in --command-config stands for --group, except in a search with --key, --value, --header, --where or --last.
 With enable.auto.commit=false in that file, the command commits nothing.
 
-With --share, the members of the group work off a queue together, and each record goes to one of them. A record is accepted
+With --share, the members of the group consume the topic as a queue, and each record goes to one of them. A record is accepted
 when it has been written to the output. What was fetched but not written is delivered again.
 
 PLACE is start, end, offset:N, or a time: 2026-12-20, 2026-12-20T10:00:00Z, milliseconds since 1970, or -10m for ten
 minutes ago and -2d for two days ago. A time without a zone is local time.
 
 --from is the PLACE at which to begin. The default is start with --until, --last or --group, and end without them.
-A group goes on from its committed offsets, and --from is only for partitions without one. The same holds for
+A group resumes from its committed offsets, and --from is only for partitions without one. The same applies to
 the start offsets of a share group; without --from, its setting share.auto.offset.reset decides, which is the end by default.
 
 --until is the PLACE at which to end: the record there is not printed. With end, or with a time in the future, the run
 ends with the last record that the topic has when the command starts. A time stands for the first record of that time or
-later in each partition. A note says if records with earlier times follow it.
+later in each partition. A message says if records with earlier times follow it.
 
 --key, --value and --header NAME=TEXT print only the records that match all of them. A key or header must be equal to
 the text, and a value must contain it. /EXPRESSION/ is a regular expression. With --partitioner, the command reads only the
@@ -74,7 +74,7 @@ partition to which clients with this HASH send the key. HASH is
 
 --where prints only the records whose value is JSON with certain fields. A condition is PATH present, PATH absent, or
 PATH, one of = != < <= > >= contains, and a value. Join conditions with "and". A PATH is like data.items[0].price, and [*]
-stands for any item. A name or value with blanks or signs needs double quotes. Records with a schema need --decode or
+stands for any item. A name or value with spaces or symbols needs double quotes. Records with a schema need --decode or
 --registry. 'kraftgo manual console' has the details, under "Filters by field".
 
 With --registry or --decode, keys and values that Confluent's serializers wrote are decoded to JSON: Avro, Protobuf and
@@ -87,7 +87,7 @@ To send it again with 'kraftgo produce --encode', add --exact.
 // ConsumeCommand returns 'kraftgo consume'.
 func ConsumeCommand() *cli.Command {
 	return &cli.Command{
-		Name: "consume", Usage: "print records as they come", UsageText: "kraftgo consume TOPIC... [flags]", Description: consumeHelp,
+		Name: "consume", Usage: "print records as they arrive", UsageText: "kraftgo consume TOPIC... [flags]", Description: consumeHelp,
 		Flags: connection.Flags(
 			&cli.StringFlag{Name: "from", Usage: "begin at `PLACE`: start, end, offset:N or a time", DefaultText: "see above"},
 			&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
@@ -96,7 +96,7 @@ func ConsumeCommand() *cli.Command {
 			&cli.StringFlag{Name: "share", Usage: "consume as a member of the share group `GROUP`, and accept what is printed"},
 			&cli.IntFlag{Name: "count", Usage: "end after `N` records", DefaultText: "no limit"},
 			&cli.IntFlag{Name: "last", Usage: "only the last `N` records, then end", DefaultText: "all"},
-			&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "go on for ever"},
+			&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "never end"},
 			&cli.StringFlag{Name: "key", Usage: "only records with this key: `TEXT` or /EXPRESSION/"},
 			&cli.StringFlag{Name: "value", Usage: "only records whose value contains `TEXT`, or matches /EXPRESSION/"},
 			cmdline.RepeatedFlag("header", "only records with the header `NAME=TEXT` or NAME=/EXPRESSION/"),
@@ -108,7 +108,7 @@ func ConsumeCommand() *cli.Command {
 			&cli.BoolFlag{Name: "exact", Usage: "decode to a text from which 'kraftgo produce --encode' gets the same values and types"},
 			&cli.BoolFlag{Name: "decode", Usage: "decode records with the cluster's own registry, or the one that --command-config or the profile names (schema.registry.url)"},
 			&cli.BoolFlag{Name: "regex", Usage: "topics are regular expressions, which match whole names; topics that are created later are read too"},
-			&cli.StringFlag{Name: "isolation", Value: "read_uncommitted", Usage: "`LEVEL`: read_committed leaves out what transactions aborted"}),
+			&cli.StringFlag{Name: "isolation", Value: "read_uncommitted", Usage: "`LEVEL`: read_committed leaves out records of aborted transactions"}),
 		Action: consume,
 	}
 }

@@ -32,12 +32,12 @@ const copyHelp = `Example:
   kraftgo topic copy orders failed --value '/"status": *"failed"/'
   kraftgo topic copy orders orders --to-server backup:9092 --follow --group orders-to-backup
 
-Records keep their key, value, headers and time. If both topics have the same number of partitions, records also keep
-their partition. Otherwise the key chooses it, as in Java's clients. If TARGET does not exist, it is made with the
+Records keep their key, value, headers and timestamp. If both topics have the same number of partitions, records also keep
+their partition. Otherwise the key chooses it, as in Java's clients. If TARGET does not exist, it is created with the
 partitions and the settings of SOURCE.
 
-The copy ends at the end of SOURCE as it is now; with --follow it goes on. With --group, the next run with the same
-group goes on where this one ended. After a failure, the next run may copy some records again.
+The copy ends at the end of SOURCE as it is now; with --follow it continues. With --group, the next run with the same
+group resumes where this one ended. After a failure, the next run may copy some records again.
 
 PLACE, TEXT and /EXPRESSION/ are as in 'kraftgo consume'.`
 
@@ -46,18 +46,18 @@ func CopyCommand() *cli.Command {
 	return &cli.Command{
 		Name: "copy", Usage: "copy records to another topic, also in another cluster", UsageText: "kraftgo topic copy SOURCE TARGET [flags]", Description: copyHelp,
 		Flags: connection.Flags(
-			&cli.StringFlag{Name: "to-server", Usage: "the cluster of TARGET, `HOST:PORT`; several with commas", DefaultText: "that of SOURCE"},
+			&cli.StringFlag{Name: "to-server", Usage: "the cluster of TARGET, `HOST:PORT`, or a comma-separated list", DefaultText: "that of SOURCE"},
 			&cli.StringFlag{Name: "to-command-config", Usage: "read Kafka's client properties for the cluster of TARGET from `FILE`"},
 			&cli.StringFlag{Name: "from", Usage: "begin at `PLACE`: start, end, offset:N or a time", DefaultText: "start"},
 			&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "end"},
 			&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
-			&cli.BoolFlag{Name: "follow", Usage: "go on with new records until Ctrl-C"},
+			&cli.BoolFlag{Name: "follow", Usage: "keep copying new records until Ctrl-C"},
 			&cli.StringFlag{Name: "group", Usage: "read as a member of `GROUP`, and commit to it"},
 			&cli.IntFlag{Name: "count", Usage: "end after `N` records", DefaultText: "no limit"},
 			&cli.StringFlag{Name: "key", Usage: "only records with this key: `TEXT` or /EXPRESSION/"},
 			&cli.StringFlag{Name: "value", Usage: "only records whose value contains `TEXT`, or matches /EXPRESSION/"},
 			cmdline.RepeatedFlag("header", "only records with the header `NAME=TEXT` or NAME=/EXPRESSION/"),
-			&cli.StringFlag{Name: "isolation", Value: "read_committed", Usage: "`LEVEL`: read_uncommitted also copies what transactions aborted"}),
+			&cli.StringFlag{Name: "isolation", Value: "read_committed", Usage: "`LEVEL`: read_uncommitted also copies records of aborted transactions"}),
 		Action: topicCopy,
 	}
 }

@@ -37,7 +37,7 @@ const produceHelp = `Example:
 
 Each line of the input is a record, without the line feed. With --input json, each line is an object with
 key, value (a string, null, or other JSON, which is sent as its text), keyBase64, valueBase64 (for bytes that
-are no text), headers ([{"key":"k","value":"v"}]), partition and timestamp (ms or RFC 3339). With --input csv, the
+are not text), headers ([{"key":"k","value":"v"}]), partition and timestamp (ms or RFC 3339). With --input csv, the
 first row names the columns, and each further row becomes a JSON object with these fields. Empty rows are left out. If
 the names have blanks after all separators, blanks around fields are left out too. A first column without a name is column1.
 
@@ -48,7 +48,7 @@ Only the text of 'kraftgo consume --decode --exact' keeps all values and types. 
 Fields of CSV get the types of the schema. A field stays text if the schema allows that. Otherwise it is read as a number,
 true, false or other JSON, and as null if it is empty.
 
---progress-file notes, as a number, how many records from the start of the input were acknowledged. After a
+--progress-file stores, as a number, how many records from the start of the input were acknowledged. After a
 failure, run the same command with the same input again: it skips that many. It sends all later records again,
 even those that the broker has stored already.
 
@@ -72,7 +72,7 @@ func ProduceCommand() *cli.Command {
 		UsageText: "kraftgo produce TOPIC [flags] < FILE", Description: produceHelp,
 		Flags: connection.Flags(encodeFlags(
 			&cli.StringFlag{Name: "file", Usage: "read `FILE` instead of the standard input"},
-			&cli.StringFlag{Name: "input", Value: "raw", Usage: "what a line is, `FORMAT`: raw, json or csv"},
+			&cli.StringFlag{Name: "input", Value: "raw", Usage: "the input `FORMAT`: raw, json or csv"},
 			&cli.StringFlag{Name: "separator", Usage: "the `CHARACTER` between the fields of CSV, or tab", DefaultText: "comma, semicolon, tab or |, as the first rows show"},
 			&cli.StringFlag{Name: "key-column", Usage: "the column `NAME` of CSV has the keys"},
 			cmdline.RepeatedFlag("json-column", "the column `NAME` of CSV has JSON, such as numbers, and not text"),
@@ -82,12 +82,12 @@ func ProduceCommand() *cli.Command {
 			&cli.BoolFlag{Name: "crlf", Usage: "remove the CR from the end of raw lines, which programs for Windows write"},
 			cmdline.RepeatedFlag("header", "add a header, `KEY=VALUE`, to every record"),
 			&cli.IntFlag{Name: "partition", Usage: "send to partition `N`", DefaultText: "by the key"},
-			&cli.StringFlag{Name: "acks", Value: "all", Usage: "which `REPLICAS` must acknowledge a record: all (those in sync), 1 (the leader) or 0 (none)"},
+			&cli.StringFlag{Name: "acks", Value: "all", Usage: "which `REPLICAS` must acknowledge a record: all (the in-sync replicas), 1 (the leader) or 0 (none)"},
 			&cli.StringFlag{Name: "compression", Value: "none", Usage: "`CODEC`: none, gzip, snappy, lz4 or zstd"},
-			&cli.Float64Flag{Name: "rate", Usage: "at most `N` records a second", DefaultText: "no limit"},
+			&cli.Float64Flag{Name: "rate", Usage: "at most `N` records per second", DefaultText: "no limit"},
 			&cli.IntFlag{Name: "max-line-bytes", Value: 1 << 20, Usage: "refuse lines longer than `N` bytes"},
 			&cli.DurationFlag{Name: "timeout", Value: 30 * time.Second, Usage: "give up when nothing is acknowledged for this `TIME`"},
-			&cli.StringFlag{Name: "progress-file", Usage: "note in `FILE` how many records were acknowledged, and skip as many as it says"},
+			&cli.StringFlag{Name: "progress-file", Usage: "store in `FILE` how many records were acknowledged, and skip as many as it says"},
 			&cli.StringFlag{Name: "transactional-id", Usage: "send all records in one transaction, with this transactional `ID`; another producer with the same id is fenced"},
 			&cli.DurationFlag{Name: "transaction-timeout", Value: 15 * time.Minute, Usage: "the cluster aborts the transaction if it is open for longer than `TIME`"})...),
 		Action: produce,

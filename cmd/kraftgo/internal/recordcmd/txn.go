@@ -55,7 +55,7 @@ func TxnCommand() *cli.Command {
 				Action: txnHanging,
 			},
 			{
-				Name: "abort", Usage: "abort an open transaction: that of an id, or a hanging one by its place", UsageText: "kraftgo txn abort ID [flags], or kraftgo txn abort --topic TOPIC --partition N --start-offset N [flags]",
+				Name: "abort", Usage: "abort an open transaction: that of an id, or a hanging one by its partition and offset", UsageText: "kraftgo txn abort ID [flags], or kraftgo txn abort --topic TOPIC --partition N --start-offset N [flags]",
 				Description: cmdline.Example("  kraftgo txn abort billing-1\n  kraftgo txn abort --topic orders --partition 3 --start-offset 1200") +
 					"\n\nWith an ID, the producer is fenced: its next request fails, and the application has to start again.\n'kraftgo txn hanging' lists hanging transactions with their topics, partitions and start offsets.",
 				Flags: connection.Flags(

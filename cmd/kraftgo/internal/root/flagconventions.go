@@ -36,7 +36,7 @@ func applyFlagConventions(list []*cli.Command) {
 // addDryRun adds --dry-run to a command that changes nothing without one of actingFlags. The
 // command then refuses these flags together with --dry-run.
 func addDryRun(command *cli.Command, actingFlags ...string) {
-	command.Flags = append(command.Flags, &cli.BoolFlag{Name: "dry-run", Usage: "only say what would be done, as without --yes"})
+	command.Flags = append(command.Flags, &cli.BoolFlag{Name: "dry-run", Usage: "only show what would be done, as without --yes"})
 	action := command.Action
 	command.Action = func(c *cli.Context) error {
 		for _, name := range actingFlags {

@@ -34,9 +34,9 @@ type versionReport struct {
 
 func versionCommand() *cli.Command {
 	return &cli.Command{
-		Name: "version", Usage: "print the version, the release and the highest level", UsageText: "kraftgo version [flags]",
-		Description: cmdline.Example("  kraftgo version") + "\n\nStandard output has only the line with the version. The release, and the highest level of\n" +
-			"kraftgo.version that this program supports, are on standard error, and in the JSON.",
+		Name: "version", Usage: "print the version, the release and the highest feature level", UsageText: "kraftgo version [flags]",
+		Description: cmdline.Example("  kraftgo version") + "\n\nStandard output has only the line with the version. The release, and the highest feature level of\n" +
+			"kraftgo.version that this binary supports, are on standard error, and in the JSON.",
 		Flags: []cli.Flag{output.FormatFlag()},
 		Action: func(c *cli.Context) error {
 			if err := output.CheckFormatAndNoArguments(c); err != nil {

@@ -17,10 +17,10 @@ import (
 
 func schemaAmbiguousCommand() *cli.Command {
 	return &cli.Command{
-		Name: "ambiguous", Usage: "list the Protobuf schemas whose nested messages clients may take for each other", UsageText: "kraftgo schema ambiguous [PREFIX] [flags]",
+		Name: "ambiguous", Usage: "list the Protobuf schemas whose nested messages clients may mistake for each other", UsageText: "kraftgo schema ambiguous [PREFIX] [flags]",
 		Description: cmdline.Example("  kraftgo schema ambiguous") +
-			"\n\nA record names its message by an index, and clients do not agree on the index of a nested message behind a map<>. Only records\n" +
-			"that are such a message themselves, or one inside it, are concerned. 'kraftgo manual schemas' says what to do.",
+			"\n\nA record names its message by an index, and clients do not agree on the index of a nested message after a map<>. Only records\n" +
+			"that are such a message themselves, or one inside it, are affected. 'kraftgo manual schemas' says what to do.",
 		Flags:  registries.Flags(output.FormatFlag()),
 		Action: schemaAmbiguous,
 	}

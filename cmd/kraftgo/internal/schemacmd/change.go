@@ -33,7 +33,7 @@ func schemaDeleteCommand() *cli.Command {
 			"\n\nA deletion is soft by default: lists and checks leave the versions out, but their ids stay readable, so records can still be\n" +
 			"decoded. After --permanent they cannot, unless another subject has the same schema.",
 		Flags: registries.Flags(
-			&cli.BoolFlag{Name: "permanent", Usage: "delete softly, unless that is done, and then for good"},
+			&cli.BoolFlag{Name: "permanent", Usage: "delete permanently, after a soft delete if there was none yet"},
 			&cli.BoolFlag{Name: "if-exists", Usage: "succeed if the subject or version does not exist, or is deleted already"},
 			&cli.BoolFlag{Name: "yes", Usage: "do not ask before a permanent deletion; before a soft one, and in scripts, the command never asks"}),
 		Action: schemaDelete,
@@ -140,7 +140,7 @@ func schemaLevelCommand() *cli.Command {
 		},
 	}
 	return &cli.Command{
-		Name: "level", Usage: "show or set the level of compatibility of the registry or a subject", UsageText: "kraftgo schema level [SUBJECT] [LEVEL] [flags]",
+		Name: "level", Usage: "show or set the compatibility level of the registry or a subject", UsageText: "kraftgo schema level [SUBJECT] [LEVEL] [flags]",
 		Description: cmdline.Example("  kraftgo schema level orders-value\n  kraftgo schema level orders-value full_transitive\n  kraftgo schema level orders-value --unset\n  kraftgo schema level forward") +
 			"\n\nWith BACKWARD, the default, a new version must read what the last one wrote. With FORWARD, the last version must read what the\n" +
 			"new one writes. FULL asks for both, and NONE for nothing. BACKWARD_TRANSITIVE, FORWARD_TRANSITIVE and FULL_TRANSITIVE ask it of all versions.",
@@ -182,10 +182,10 @@ func schemaModeCommand() *cli.Command {
 		},
 	}
 	return &cli.Command{
-		Name: "mode", Usage: "show or set which changes the registry or a subject takes", UsageText: "kraftgo schema mode [SUBJECT] [MODE] [flags]",
+		Name: "mode", Usage: "show or set which changes the registry or a subject accepts", UsageText: "kraftgo schema mode [SUBJECT] [MODE] [flags]",
 		Description: cmdline.Example("  kraftgo schema mode\n  kraftgo schema mode readonly\n  kraftgo schema mode orders-value readwrite\n  kraftgo schema mode orders-value --unset") +
-			"\n\nREADWRITE is the default. READONLY takes no change. READONLY_OVERRIDE, as the mode of the registry, also holds for subjects with a\n" +
-			"mode of their own. IMPORT takes only schemas that bring their ids, as other tools send them; 'kraftgo schema import' does not need it.",
+			"\n\nREADWRITE is the default. READONLY accepts no change. READONLY_OVERRIDE, as the mode of the registry, also applies to subjects with a\n" +
+			"mode of their own. IMPORT accepts only schemas that bring their ids, as other tools send them; 'kraftgo schema import' does not need it.",
 		Flags:  setting.flags("set IMPORT although there are versions"),
 		Action: setting.run,
 	}
@@ -272,11 +272,11 @@ func schemaImportCommand() *cli.Command {
 		Description: cmdline.Example("  kraftgo schema import --from http://old-registry:8081 --dry-run\n  kraftgo schema import --from https://old-registry --from-config old.properties") +
 			"\n\nIds, version numbers, settings and soft deletions stay as they are, and compatibility is not checked. The command can be repeated,\n" +
 			"and then copies what is new. If a version here has another schema than at the source, the exit code is 2.\n" +
-			"New schemas then get ids a million above the imported ones, since the source may give more.",
+			"New schemas then get ids a million above the imported ones, since the source may assign more.",
 		Flags: registries.Flags(output.FormatFlag(),
 			&cli.StringFlag{Name: "from", Usage: "the `URL` of the registry to copy", DefaultText: "schema.registry.url of --from-config"},
-			&cli.StringFlag{Name: "from-config", Usage: "read the login for that registry from the client properties in `FILE`"},
-			&cli.BoolFlag{Name: "dry-run", Usage: "only say what would be copied, and find the conflicts"}),
+			&cli.StringFlag{Name: "from-config", Usage: "read the credentials for that registry from the client properties in `FILE`"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "only show what would be copied, and find the conflicts"}),
 		Action: exit.EndOnSignal(schemaImport),
 	}
 }

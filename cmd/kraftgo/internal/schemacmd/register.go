@@ -190,7 +190,7 @@ func schemaCheckCommand() *cli.Command {
 		Flags: registries.Flags(schemaFileFlags(output.FormatFlag(),
 			&cli.StringFlag{Name: "subject", Usage: "ask the registry whether the schema may be the next version of `SUBJECT`"},
 			cmdline.RepeatedFlag("against", "compare with the earlier version in `FILE`, the oldest first"),
-			&cli.StringFlag{Name: "level", Value: "backward", Usage: "the `LEVEL` of compatibility for --against, as for 'kraftgo schema level'"},
+			&cli.StringFlag{Name: "level", Value: "backward", Usage: "the compatibility `LEVEL` for --against, as for 'kraftgo schema level'"},
 			cmdline.RepeatedFlag("reference-file", "a type, import or $ref of the schema is in a file, `NAME=FILE`, given after those that it needs"))...),
 		Action: schemaCheck,
 	}

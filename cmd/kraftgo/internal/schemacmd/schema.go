@@ -12,7 +12,7 @@ import (
 func Command() *cli.Command {
 	return &cli.Command{
 		Name: "schema", Usage: "list, show, register, compare, check, delete and import the schemas of a schema registry",
-		Description: "The commands use the cluster's own registry, with the login for the brokers. With --registry, or with schema.registry.url in\n" +
+		Description: "The commands use the cluster's own registry, with the credentials for the brokers. With --registry, or with schema.registry.url in\n" +
 			"the client properties, they use any other registry with Confluent's API.",
 		Subcommands: []*cli.Command{
 			schemaListCommand(), schemaShowCommand(), schemaRegisterCommand(), schemaDiffCommand(), schemaCheckCommand(),

@@ -29,8 +29,8 @@ func schemaListCommand() *cli.Command {
 	return &cli.Command{
 		Name: "list", Aliases: []string{"ls"}, Usage: "list subjects and their versions", UsageText: "kraftgo schema list [PREFIX] [flags]",
 		Description: cmdline.Example("  kraftgo schema list\n  kraftgo schema list orders --deleted") +
-			"\n\nID is that of the newest version. LEVEL is the subject's own level of compatibility; without one, that of the registry counts.",
-		Flags:  registries.Flags(output.FormatFlag(), &cli.BoolFlag{Name: "deleted", Usage: "also the subjects and versions that are deleted softly"}),
+			"\n\nID is that of the newest version. LEVEL is the subject's own compatibility level; without one, the registry's applies.",
+		Flags:  registries.Flags(output.FormatFlag(), &cli.BoolFlag{Name: "deleted", Usage: "also list soft-deleted subjects and versions"}),
 		Action: schemaList,
 	}
 }
@@ -92,7 +92,7 @@ func schemaShowCommand() *cli.Command {
 	command := &cli.Command{
 		Name: "show", Aliases: []string{"describe"}, Usage: "show a version of a subject, or the schema with an id", UsageText: "kraftgo schema show SUBJECT [VERSION] | --id N [flags]",
 		Description: cmdline.Example("  kraftgo schema show orders-value\n  kraftgo schema show orders-value 2 --text --out order.avsc\n  kraftgo schema show --id 7") +
-			"\n\nVERSION is a number, or latest, which is the default. A version that is deleted softly is shown by its number.",
+			"\n\nVERSION is a number, or latest, which is the default. A soft-deleted version is shown by its number.",
 		Flags: registries.Flags(output.FormatFlag(),
 			&cli.IntFlag{Name: "id", Usage: "show the schema with the id `N`, and the versions that have it", DefaultText: "none"},
 			&cli.BoolFlag{Name: "text", Usage: "print only the text of the schema, as for a file"}),
@@ -205,7 +205,7 @@ func schemaDiffCommand() *cli.Command {
 		Name: "diff", Usage: "show how two versions of a subject differ, or a version and a file", UsageText: "kraftgo schema diff SUBJECT [OLD [NEW]] [flags]",
 		Description: cmdline.Example("  kraftgo schema diff orders-value\n  kraftgo schema diff orders-value 1 3\n  kraftgo schema diff orders-value --file order.avsc") +
 			"\n\nOLD and NEW are versions. NEW is the latest one by default, and OLD the one before it. With --file, the file is NEW, and OLD is the\n" +
-			"latest version by default; the file has the references of that version unless --reference is given. Layout does not count.",
+			"latest version by default; the file has the references of that version unless --reference is given. Formatting is ignored.",
 		Flags: registries.Flags(schemaFileFlags(
 			&cli.StringFlag{Name: "file", Usage: "compare with the schema in `FILE`; - for standard input"},
 			&cli.BoolFlag{Name: "exit-code", Usage: "end with the exit code 3 if there is a difference"})...),

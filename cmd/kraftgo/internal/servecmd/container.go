@@ -28,18 +28,18 @@ const containerHelp = `Example:
   KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092 KAFKA_LOG_DIRS=./data kraftgo container
 
 This is the default command of the image. It reads the variables of apache/kafka, confluentinc/cp-kafka and bitnami/kafka, and runs
-the node that they describe. Without any of them or a volume for the data, it runs a broker for tests, which forgets all when it
-ends, as 'kraftgo dev --client :9092 --advertise 127.0.0.1:9092'. See 'kraftgo manual containers'.`
+the node that they describe. Without any of them or a volume for the data, it runs a broker for tests, which loses its data when it
+stops, like 'kraftgo dev --client :9092 --advertise 127.0.0.1:9092'. See 'kraftgo manual containers'.`
 
 // ContainerCommand returns 'kraftgo container'.
 func ContainerCommand() *cli.Command {
 	return &cli.Command{
-		Name: "container", Usage: "run a node as the container images of Kafka would, from their variables",
+		Name: "container", Usage: "run a node as Kafka's container images would, from their environment variables",
 		UsageText: "kraftgo container [--wait-for FILE] [--replace]", Description: containerHelp,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "wait-for", Usage: "wait until this `FILE` is there and ends with a line break, and read it as server.properties; for a port that is known only after the container has started"},
+			&cli.StringFlag{Name: "wait-for", Usage: "wait until this `FILE` exists and ends with a line break, and read it as server.properties; for a port that is known only after the container has started"},
 			replaceFlag(),
-			&cli.BoolFlag{Name: scriptFlag, Usage: "for the image with a shell: take the arguments of kafka-server-start behind --, and also print Kafka's lines when the node is ready"},
+			&cli.BoolFlag{Name: scriptFlag, Usage: "for the image with a shell: take the arguments of kafka-server-start after --, and also print Kafka's lines when the node is ready"},
 		},
 		Action: runContainer,
 	}

@@ -19,11 +19,11 @@ import (
 
 // KubernetesCommand returns 'kraftgo name'.
 func KubernetesCommand() *cli.Command {
-	loginFlag := &cli.StringFlag{Name: "login-dir", Usage: "log in as admin with the files password and ca.crt in `DIR`"}
+	loginFlag := &cli.StringFlag{Name: "login-dir", Usage: "authenticate as admin with the files password and ca.crt in `DIR`"}
 	setFlags := func(own ...cli.Flag) []cli.Flag {
 		return connection.Flags(append(own,
 			&cli.StringFlag{Name: "name", Usage: "the `NAME` of the StatefulSet"},
-			&cli.IntFlag{Name: "pods", Usage: "the `NUMBER` of pods that it is to have"},
+			&cli.IntFlag{Name: "pods", Usage: "the desired `NUMBER` of pods"},
 			loginFlag)...)
 	}
 	waitFlag := func(usage string) cli.Flag {
@@ -34,35 +34,35 @@ func KubernetesCommand() *cli.Command {
 		Name: "kubernetes", Usage: "the steps that the pods and hooks of the Helm chart run",
 		Subcommands: []*cli.Command{
 			{
-				Name: "zone", Usage: "note the zone of the pod's machine, which the node takes as its rack", UsageText: "kraftgo kubernetes zone MACHINE DIR [flags]",
-				Description: cmdline.Example("  kraftgo kubernetes zone worker-3 /data") + "\n\nDIR is the node's data directory. The command needs the right to get that machine (a Node) from Kubernetes.",
+				Name: "zone", Usage: "record the zone of the pod's machine, which the node uses as its rack", UsageText: "kraftgo kubernetes zone MACHINE DIR [flags]",
+				Description: cmdline.Example("  kraftgo kubernetes zone worker-3 /data") + "\n\nDIR is the node's data directory. The command needs permission to get that machine (a Node) from Kubernetes.",
 				Flags:       []cli.Flag{&cli.StringFlag{Name: "label", Value: "topology.kubernetes.io/zone", Usage: "the machine's `LABEL` that has the zone"}, accountFlag},
 				Action:      exit.EndOnSignal(noteZone),
 			},
 			{
-				Name: "prestop", Usage: "wait until the cluster can spare the node of this pod", UsageText: "kraftgo kubernetes prestop [flags]",
-				Description: cmdline.Example("  kraftgo kubernetes prestop --wait 10m") + "\n\nThe command waits as 'kraftgo node probe --restart' does, but not for a node that does not serve, or that is set aside while all others are sound.",
+				Name: "prestop", Usage: "wait until the node of this pod can be stopped safely", UsageText: "kraftgo kubernetes prestop [flags]",
+				Description: cmdline.Example("  kraftgo kubernetes prestop --wait 10m") + "\n\nThe command waits as 'kraftgo node probe --restart' does, but not for a node that does not serve, or that is demoted for being slow while all others are healthy.",
 				Flags: []cli.Flag{waitFlag("wait for at most this `TIME`"), adminFlag(),
 					&cli.StringFlag{Name: "service", EnvVars: []string{"CLIENTS_SERVICE"}, Usage: "stop waiting when the Service with this full DNS `NAME` is deleted, as by an uninstall"}},
 				Action: exit.EndOnSignal(prestop),
 			},
 			{
-				Name: "prepare", Usage: "before an install or upgrade: check settings, and decommission the brokers of pods that go", UsageText: "kraftgo kubernetes prepare --name NAME --pods NUMBER [flags]",
-				Description: cmdline.Example("  kraftgo kubernetes prepare --name events --pods 3 -b events:9092 --login-dir /login") + "\n\nIf no pod goes, the command does not need the brokers, so that an upgrade can repair a cluster that is down.",
-				Flags: setFlags(cmdline.RepeatedFlag("set", "a setting that the nodes are to get, as `KEY=VALUE`"), accountFlag,
+				Name: "prepare", Usage: "before an install or upgrade: check settings, and decommission the brokers of pods that will be removed", UsageText: "kraftgo kubernetes prepare --name NAME --pods NUMBER [flags]",
+				Description: cmdline.Example("  kraftgo kubernetes prepare --name events --pods 3 -b events:9092 --login-dir /login") + "\n\nIf no pod is removed, the command does not need the brokers, so that an upgrade can repair a cluster that is down.",
+				Flags: setFlags(cmdline.RepeatedFlag("set", "a setting for the nodes, as `KEY=VALUE`"), accountFlag,
 					&cli.IntFlag{Name: "former-pods", EnvVars: []string{"FORMER_PODS"}, Usage: "the `NUMBER` of pods that the cluster had last, also if they do not exist now"},
-					&cli.StringFlag{Name: "throttle", Usage: "copy at most so many `BYTES` a second from each broker, and as many to each"}),
+					&cli.StringFlag{Name: "throttle", Usage: "throttle replication to this many `BYTES` per second out of each broker, and into each"}),
 				Action: exit.EndOnSignal(prepareUpgrade),
 			},
 			{
 				Name: "wait", Usage: "wait until each pod has a broker that is alive", UsageText: "kraftgo kubernetes wait --name NAME --pods NUMBER [flags]",
 				Description: cmdline.Example("  kraftgo kubernetes wait --name events --pods 3 -b events:9092 --login-dir /login --out admin.properties"),
-				Flags:       setFlags(waitFlag("wait for at most this `TIME`"), &cli.StringFlag{Name: "out", Usage: "write the login into `FILE`, for --command-config"}),
+				Flags:       setFlags(waitFlag("wait for at most this `TIME`"), &cli.StringFlag{Name: "out", Usage: "write the credentials to `FILE`, for --command-config"}),
 				Action:      exit.EndOnSignal(waitForPods),
 			},
 			{
-				Name: "last-point", Usage: "before an uninstall: take a point of the backup", UsageText: "kraftgo kubernetes last-point [flags]",
-				Description: cmdline.Example("  kraftgo kubernetes last-point -b events:9092 --login-dir /login") + "\n\nIf the cluster takes no exact point in time, the command warns and succeeds, so that the uninstall goes on.",
+				Name: "last-point", Usage: "before an uninstall: create a restore point in the backup", UsageText: "kraftgo kubernetes last-point [flags]",
+				Description: cmdline.Example("  kraftgo kubernetes last-point -b events:9092 --login-dir /login") + "\n\nIf the cluster creates no consistent restore point within --wait, the command warns and succeeds, so that the uninstall continues.",
 				Flags:       connection.Flags(loginFlag, &cli.DurationFlag{Name: "wait", Value: 20 * time.Second, Usage: "try for at most this `TIME`"}),
 				Action:      exit.EndOnSignal(takeLastPoint),
 			},

@@ -35,10 +35,10 @@ func NodeFlags() []cli.Flag {
 		&cli.StringFlag{Name: "client", Usage: "where clients connect, `HOST:PORT` or NAME://HOST:PORT,... (listeners)"},
 		&cli.StringFlag{Name: "advertise", Usage: "the `HOST:PORT` at which clients reach the broker (advertised.listeners)"},
 		&cli.StringFlag{Name: "internal", Usage: "where other brokers connect, `HOST:PORT` (internal.listener)"},
-		&cli.StringFlag{Name: "gossip", Usage: "where members are found, `HOST:PORT` (gossip.listener)"},
-		&cli.StringFlag{Name: "admin", Usage: "HTTP for metrics and health, `HOST:PORT` (admin.listener)"},
-		&cli.StringFlag{Name: "registry", Usage: "HTTP for the schema registry, `HOST:PORT` or none (registry.listener)"},
-		&cli.StringFlag{Name: "rack", Usage: "the `RACK` the broker stands in (broker.rack)"},
+		&cli.StringFlag{Name: "gossip", Usage: "where nodes discover each other, `HOST:PORT` (gossip.listener)"},
+		&cli.StringFlag{Name: "admin", Usage: "HTTP endpoint for metrics and health, `HOST:PORT` (admin.listener)"},
+		&cli.StringFlag{Name: "registry", Usage: "HTTP endpoint for the schema registry, `HOST:PORT` or none (registry.listener)"},
+		&cli.StringFlag{Name: "rack", Usage: "the broker's `RACK` or availability zone (broker.rack)"},
 		&cli.StringFlag{Name: "broker-id", Usage: "the broker's `ID` (broker.id); by default the cluster chooses"},
 		&cli.StringSliceFlag{Name: "seed", Usage: "the gossip address of another node, `HOST:PORT`; may be repeated (cluster.seeds)"},
 		&cli.StringFlag{Name: "secret-file", Usage: "a `FILE` with the secret that all nodes of the cluster share (cluster.secret.file)"},
@@ -113,11 +113,11 @@ func finishSettings(c *cli.Context, written map[string]string) (map[string]strin
 func InitCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "init",
-		Usage:       "found a cluster of one node, and serve until SIGINT or SIGTERM",
+		Usage:       "create a single-node cluster, and serve until SIGINT or SIGTERM",
 		UsageText:   "kraftgo init --data DIR [flags]",
-		Description: "Example:\n\n  kraftgo init --data ./n1\n\nThe directory must not hold a node yet; 'kraftgo start' starts it again later.\n\nWith --secure, clients log in over TLS, and may do only what ACLs allow. The file admin.properties in the\ndata directory has the first login.",
+		Description: "Example:\n\n  kraftgo init --data ./n1\n\nThe directory must not hold a node yet; 'kraftgo start' starts it again later.\n\nWith --secure, clients authenticate over TLS, and may do only what ACLs allow. The file admin.properties in the\ndata directory has the first user's credentials.",
 		Flags: append(append(NodeFlags(), restoreFlags()...), &cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory (data.dir)"},
-			&cli.BoolFlag{Name: "secure", Usage: "found a cluster with TLS, logins, ACLs and a secret"}),
+			&cli.BoolFlag{Name: "secure", Usage: "create a cluster with TLS, authentication, ACLs and a cluster secret"}),
 		Action: func(c *cli.Context) error { return runNode(c, founding) },
 	}
 }
@@ -126,7 +126,7 @@ func InitCommand() *cli.Command {
 func JoinCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "join",
-		Usage:       "join a cluster with a new node, and serve until SIGINT or SIGTERM",
+		Usage:       "add a new node to a cluster, and serve until SIGINT or SIGTERM",
 		UsageText:   "kraftgo join --data DIR --seed HOST:PORT [flags]",
 		Description: "Example:\n\n  kraftgo join --data ./n2 --seed 127.0.0.1:9094\n\nA seed is any node of the cluster: give the address that it prints as gossip=. While no seed answers, the node keeps trying.\n'kraftgo start' starts the node again later, without a seed.",
 		Flags:       append(append(NodeFlags(), tokenFlags()...), &cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory (data.dir)"}, replaceFlag()),
@@ -135,18 +135,18 @@ func JoinCommand() *cli.Command {
 }
 
 func replaceFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "replace", Usage: "take the place of a broker that is down and has lost its directory for good (with --broker-id); records that no other broker holds are lost"}
+	return &cli.BoolFlag{Name: "replace", Usage: "replace a broker that is down and has permanently lost its data directory (with --broker-id); records that no other broker holds are lost"}
 }
 
 // StartCommand returns 'kraftgo start'.
 func StartCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "start",
-		Usage:       "start a node again, and serve until SIGINT or SIGTERM",
+		Usage:       "restart an existing node, and serve until SIGINT or SIGTERM",
 		UsageText:   "kraftgo start --data DIR [flags]",
-		Description: "Example:\n\n  kraftgo start --data ./n1\n\nThe directory has the node's id, rack, addresses and secret. Give what --config and --set gave again: of these settings, the\nnode keeps only those whose omission would delete records or admit more clients.",
+		Description: "Example:\n\n  kraftgo start --data ./n1\n\nThe directory has the node's id, rack, addresses and secret. Pass --config and --set again: of these settings, the\nnode keeps only those whose omission would delete records or admit more clients.",
 		Flags: append(NodeFlags(), &cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory (data.dir)"},
-			&cli.BoolFlag{Name: "readmit", Usage: "bring back a broker that was removed from the cluster, with what its directory holds"}, replaceFlag()),
+			&cli.BoolFlag{Name: "readmit", Usage: "bring back a broker that was removed from the cluster, with the data in its directory"}, replaceFlag()),
 		Action: func(c *cli.Context) error { return runNode(c, starting) },
 	}
 }
@@ -158,7 +158,7 @@ func DevCommand() *cli.Command {
 		Usage:       "run a whole cluster with its data in a temporary directory, removed at the end",
 		UsageText:   "kraftgo dev [--brokers N] [flags]",
 		Description: "Example:\n\n  kraftgo dev\n  kraftgo dev --brokers 3\n  kraftgo dev --client 127.0.0.1:0 --set auto.create.topics.enable=false\n\nAll brokers run in this process, over real sockets. If a default port is taken, the next free one in steps of ten\nis used. A port that you give is for the first broker; the others use it plus 10, 20 and so on.",
-		Flags:       append(NodeFlags(), &cli.IntFlag{Name: "brokers", Value: 1, Usage: "how many `BROKERS`"}),
+		Flags:       append(NodeFlags(), &cli.IntFlag{Name: "brokers", Value: 1, Usage: "the number of `BROKERS`"}),
 		Action:      runDev,
 	}
 }

@@ -26,7 +26,7 @@ const probeHelp = `Example:
   systemctl restart kraftgo && kraftgo node probe --restart --wait 10m
   kraftgo node probe --alive --admin 10.0.0.1:9644
 
-The command asks the admin listener of one node, and needs no login. The exit code is 0 for yes and 2 for no. It takes the place of
+The command asks the admin listener of one node, and needs no authentication. The exit code is 0 for yes and 2 for no. It replaces
 curl in an image that has only kraftgo in it.`
 
 // ProbeCommand returns 'kraftgo node probe'.
@@ -38,7 +38,7 @@ func ProbeCommand() *cli.Command {
 			connection.VerboseFlag(),
 			&cli.BoolFlag{Name: "alive", Usage: "ask only whether its process works"},
 			&cli.BoolFlag{Name: "synced", Usage: "ask whether it has caught up since its start, also with the replicas of a broker that it replaces"},
-			&cli.BoolFlag{Name: "restart", Usage: "ask whether a node may be stopped now: all brokers are there, and all replicas are in sync"},
+			&cli.BoolFlag{Name: "restart", Usage: "ask whether a node may be stopped now: all brokers are up, and all replicas are in sync"},
 			&cli.DurationFlag{Name: "wait", Usage: "ask again until the answer is yes, for at most this `TIME`"},
 			adminFlag(),
 		},

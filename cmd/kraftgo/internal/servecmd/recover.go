@@ -19,15 +19,15 @@ import (
 // RecoverCommand returns 'kraftgo cluster recover'.
 func RecoverCommand() *cli.Command {
 	return &cli.Command{
-		Name: "recover", Usage: "make the metadata quorum anew from what one stopped node has, when most voters are lost for good",
+		Name: "recover", Usage: "rebuild the metadata quorum from one stopped node, when a majority of voters is permanently lost",
 		UsageText: "kraftgo cluster recover --data DIR [--yes | --follow RECOVERY [--yes] | --undo]",
 		Description: cmdline.Example("  kraftgo cluster recover --data ./n3\n  kraftgo cluster recover --data ./n3 --yes\n  kraftgo cluster recover --data ./n2 --follow RECOVERY") +
 			"\n\nThe node must be stopped. Without --yes, --follow and --undo, the command only says what it would do, and what may be lost.\nIf several nodes are left, recover the one whose metadata has the highest index; of those with the same index, a voter.\n\nThen run the command with --follow for each of the others. It acts at once: the node gives up its own metadata, and keeps its\npartitions. The command first looks for a running node with the metadata of the recovery. If none answers, it changes nothing, unless --yes is given.\nEven with --yes, it changes nothing if it finds that the former quorum still works.\n\n--undo puts back the metadata that was given up, unless the node has fetched metadata of the recovery since.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory of a stopped node"},
 			&cli.BoolFlag{Name: "yes", Usage: "recover the cluster; only if the other voters never come back with their old metadata. With --follow: even if no node of the recovery answers"},
-			&cli.StringFlag{Name: "follow", Usage: "take part in a cluster that was recovered from another node, and give up this node's own metadata; `RECOVERY` is the name that was printed then"},
-			&cli.BoolFlag{Name: "undo", Usage: "take back a --follow"},
+			&cli.StringFlag{Name: "follow", Usage: "rejoin a cluster that was recovered from another node, and give up this node's own metadata; `RECOVERY` is the name that was printed then"},
+			&cli.BoolFlag{Name: "undo", Usage: "undo a --follow"},
 		},
 		Action: clusterRecover,
 	}

@@ -21,11 +21,11 @@ import (
 // restoreFlags returns the flags with which a node that founds a cluster restores it.
 func restoreFlags() []cli.Flag {
 	return append(bucketcmd.PointFlags(),
-		&cli.StringFlag{Name: "restore", Usage: "found the cluster as a point of the backup at `ADDRESS` has it; the backup is only read (cluster.restore.url)"},
-		&cli.BoolFlag{Name: "take-over", Usage: "go on with that backup, which stops the original's, and leave tiered records in the bucket (cluster.restore.take.over)"},
+		&cli.StringFlag{Name: "restore", Usage: "create the cluster from a restore point of the backup at `ADDRESS`; the backup is only read (cluster.restore.url)"},
+		&cli.BoolFlag{Name: "take-over", Usage: "continue that backup, which stops the original cluster's backup, and leave tiered records in the bucket (cluster.restore.take.over)"},
 		cmdline.RepeatedFlag("topics", "restore the records of only these `TOPICS`, such as 'orders,pay*' (cluster.restore.topics)"),
 		cmdline.RepeatedFlag("exclude-topics", "restore these `TOPICS` without their records (cluster.restore.exclude.topics)"),
-		&cli.BoolFlag{Name: "skip-damage", Usage: "go on past records that the backup has lost, and list them (cluster.restore.skip.damage)"},
+		&cli.BoolFlag{Name: "skip-damage", Usage: "skip records that the backup has lost, and list them (cluster.restore.skip.damage)"},
 		&cli.StringFlag{Name: "nodes", Usage: "spread the restored replicas over `N` nodes, and wait until these have joined; by default 1, or --expect (cluster.restore.nodes)"})
 }
 

@@ -22,7 +22,7 @@ import (
 // TokenCommand returns 'kraftgo cluster token'.
 func TokenCommand() *cli.Command {
 	return &cli.Command{
-		Name: "token", Usage: "print what a new node needs to join, in one word", UsageText: "kraftgo cluster token --data DIR [--seed HOST:PORT]",
+		Name: "token", Usage: "print the token that a new node needs to join", UsageText: "kraftgo cluster token --data DIR [--seed HOST:PORT]",
 		Description: cmdline.Example("  kraftgo join --data ./n4 --token-file <(kraftgo cluster token --data ./n1)") +
 			"\n\nThe directory is that of any node of the cluster, running or not. The token has the cluster's secret in it: keep it in a file that\nothers cannot read, or in the variable " + environ.TokenVariable + " of the new node.",
 		Flags: []cli.Flag{
@@ -35,8 +35,8 @@ func TokenCommand() *cli.Command {
 
 func tokenFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "token-file", Usage: "a `FILE` with what 'kraftgo cluster token' printed, in place of --seed and --secret-file; or give it as " + environ.TokenVariable},
-		&cli.StringFlag{Name: "token", Usage: "the token itself, a `WORD`; other users see it in the list of processes until the node has begun"},
+		&cli.StringFlag{Name: "token-file", Usage: "a `FILE` with the output of 'kraftgo cluster token', instead of --seed and --secret-file; or give it as " + environ.TokenVariable},
+		&cli.StringFlag{Name: "token", Usage: "the token itself, a `WORD`; other users see it in the process list until the node has started"},
 	}
 }
 

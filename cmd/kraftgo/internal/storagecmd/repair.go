@@ -29,10 +29,10 @@ const repairHelp = `Example:
 
 DIR is the data directory of a kraftgo node, or a log directory of Apache Kafka. The node must be stopped. Without --yes the command
 only says what it would do, and what is lost. If another broker has a partition, do not repair it: a running node of kraftgo replaces
-the damaged records with those of the other broker, and a broker of Kafka fetches a partition anew if its directory is gone.
+the damaged records with those of the other broker, and a broker of Kafka fetches a partition again if its directory is gone.
 
-A repair keeps all valid records at their offsets, and consumers continue after the lost ones. With --cut it cuts a log at the first lost
-record. Files that it replaces or removes are kept in directories whose names end in -aside.`
+A repair keeps all valid records at their offsets, and consumers continue after the lost ones. With --cut it truncates a log at the first lost
+record. Files that it replaces or removes are quarantined in directories whose names end in -aside.`
 
 func storageRepairCommand() *cli.Command {
 	return &cli.Command{
@@ -40,7 +40,7 @@ func storageRepairCommand() *cli.Command {
 		UsageText: "kraftgo storage repair DIR [PARTITION...] [--cut] [--yes]", Description: repairHelp,
 		Flags: []cli.Flag{
 			storageFormatFlag(),
-			&cli.BoolFlag{Name: "cut", Usage: "cut logs at their first lost record, in place of keeping the valid records after it"},
+			&cli.BoolFlag{Name: "cut", Usage: "truncate logs at their first lost record, instead of keeping the valid records after it"},
 			&cli.BoolFlag{Name: "yes", Usage: "repair the files; only if no other broker has these partitions"},
 		},
 		Action: storageRepair,

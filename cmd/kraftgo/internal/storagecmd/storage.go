@@ -55,7 +55,7 @@ func Command() *cli.Command {
 				Action: storageDump,
 			},
 			{
-				Name: "check", Usage: "find out what is damaged in the files of a stopped node, and what to do about it",
+				Name: "check", Usage: "find corruption in the files of a stopped node, and show how to fix it",
 				UsageText: "kraftgo storage check [DIR] [flags]", Description: checkHelp,
 				Flags:  []cli.Flag{storageFormatFlag()},
 				Action: storageCheck,

@@ -22,7 +22,7 @@ import (
 
 const compareHelp = `
 
-Reads every replica as a read_committed consumer, while clients go on. In a compacted topic it compares the newest record of each
+Reads every replica as a read_committed consumer, while clients keep running. In a compacted topic it compares the newest record of each
 key, in other topics every record. Without a topic it compares all compacted topics, the internal ones too. The exit code is 1 if
 replicas differ or cannot be read. With --format json, keys are in base64.
 
@@ -35,7 +35,7 @@ func compareCommand() *cli.Command {
 		Description: cmdline.Example("  kraftgo topic compare\n  kraftgo topic compare orders prices:3\n  kraftgo topic compare prices:3 --copy-again 2 --from 1") + compareHelp,
 		Flags: connection.Flags(output.FormatFlag(),
 			&cli.IntFlag{Name: "copy-again", Usage: "do not compare: replace the replica of one partition on `BROKER` by a new copy", DefaultText: "none"},
-			&cli.IntFlag{Name: "from", Usage: "with --copy-again, copy the replica on `BROKER`, which leads meanwhile", DefaultText: "the leader, or the next in sync"}),
+			&cli.IntFlag{Name: "from", Usage: "with --copy-again, copy the replica on `BROKER`, which leads meanwhile", DefaultText: "the leader, or the next in-sync replica"}),
 		Action: exit.EndOnSignal(topicCompare),
 	}
 }

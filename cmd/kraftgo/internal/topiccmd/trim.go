@@ -16,14 +16,14 @@ import (
 
 func trimCommand() *cli.Command {
 	return &cli.Command{
-		Name: "trim", Usage: "delete the first records of a topic; without --execute show which", UsageText: "kraftgo topic trim NAME --until PLACE [--execute] [flags]",
-		Description: cmdline.Example("  kraftgo topic trim orders --until -7d\n  kraftgo topic trim orders --partition 3 --until offset:1200 --execute\n  kraftgo topic trim orders --until end --execute") +
-			"\n\nPLACE is end (the topic is empty then), offset:N or a time. The record at that place stays." +
-			"\nThe disk gets only whole segments back, so a trim within the first one frees no space.",
+		Name: "trim", Usage: "delete the first records of a topic; without --yes show which", UsageText: "kraftgo topic trim NAME --until PLACE [--yes] [flags]",
+		Description: cmdline.Example("  kraftgo topic trim orders --until -7d\n  kraftgo topic trim orders --partition 3 --until offset:1200 --yes\n  kraftgo topic trim orders --until end --yes") +
+			"\n\nPLACE is end (the topic is empty then), offset:N or a time. The record at that position is kept." +
+			"\nOnly whole segments are deleted from disk, so a trim within the first one frees no space.",
 		Flags: connection.Flags(
-			&cli.StringFlag{Name: "until", Usage: "the `PLACE` of the first record that stays"},
+			&cli.StringFlag{Name: "until", Usage: "the position (`PLACE`) of the first record to keep"},
 			&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
-			&cli.BoolFlag{Name: "execute", Aliases: []string{"yes"}, Usage: "do it"},
+			&cli.BoolFlag{Name: "execute", Aliases: []string{"yes"}, Usage: "apply the change"},
 			output.FormatFlag()),
 		Action: topicTrim,
 	}
