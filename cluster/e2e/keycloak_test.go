@@ -217,7 +217,7 @@ func (w *keycloakWorld) checkSignOnAndRenewal() {
 	w.signOnWithPassword("salaries")
 	// Only a renewed token has the new group.
 	w.administer("PUT", "/company/users/alice/groups/contractors", "")
-	w.reloadUntil("No ACL allows you this")
+	w.reloadUntil("No ACL gives you this permission")
 	w.open(w.console+"/topics/orders/records", "from librdkafka")
 	statuses, err := w.eval(`Array.from({length: 9}, () => { const r = new XMLHttpRequest(); r.open("GET", location.href, false); r.send(); return r.response.includes("from Java") })`)
 	if err != nil || strings.Count(statuses, "true") != 9 {

@@ -87,7 +87,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		"GET /backup":                  {"/backup", []string{w.bucket, "drill", "erased"}},
 		"GET /change/{kind}":           {"/change/add-partitions?topic=single", []string{"It has 1 now"}},
 	}
-	probes["GET /review"] = probe{"/review?" + applyForm(admin.do("/change/delete-topic?topic=single", nil), "").Encode(), []string{"can be brought back"}}
+	probes["GET /review"] = probe{"/review?" + applyForm(admin.do("/change/delete-topic?topic=single", nil), "").Encode(), []string{"can be undeleted"}}
 	for _, route := range console.Routes() {
 		method, path, _ := strings.Cut(route, " ")
 		p, ok := probes[route]
@@ -151,7 +151,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	viewer.want("/topics/orders/records", "kraftgo acl grant viewer read topic orders")
 	viewer.wantText(viewer.do("/change/create-topic", values("name", "fresh")), http.StatusUnprocessableEntity, "kraftgo acl grant viewer create,describe topic fresh")
 	viewer.want("/backup", "kraftgo acl grant viewer describe,describe-configs cluster")
-	viewer.want("/change/delete-topic?topic=orders", "cannot tell whether the topic can be brought back: that needs the rights")
+	viewer.want("/change/delete-topic?topic=orders", "cannot tell whether the topic can be undeleted: that needs the permissions")
 	w.grant("viewer", "describe cluster")
 	viewer.want("/backup", "kraftgo acl grant viewer describe,describe-configs cluster", "no deleted topic that you may see")
 	nobody.do("/measure", values())
@@ -192,7 +192,7 @@ func TestBrokersSeeTheAddressOfTheBrowser(t *testing.T) {
 		if mayRead {
 			u.want("/topics/t/records", "first", "second")
 		} else {
-			u.want("/topics/t/records", "No ACL allows you this")
+			u.want("/topics/t/records", "No ACL gives you this permission")
 		}
 	}
 	wait.Until(t, "the audit log has the denial with the browser's address", func() bool {
@@ -264,7 +264,7 @@ func TestLoginWithAToken(t *testing.T) {
 		return u.do("/login", values("token", text))
 	}
 	u.wantText(logIn(time.Hour), http.StatusOK, "robot")
-	u.wantText(logIn(-time.Hour), http.StatusUnauthorized, "The cluster refuses this login")
+	u.wantText(logIn(-time.Hour), http.StatusUnauthorized, "The cluster refuses these credentials")
 	// On a slow machine, a short token can expire during its login.
 	for lifetime := 3 * time.Second; logIn(lifetime).status == http.StatusUnauthorized && lifetime < time.Minute; lifetime *= 2 {
 		t.Log("a token has expired within", lifetime)

@@ -68,9 +68,9 @@ func backupPage(v *visit) {
 	}
 	v.show(&page{Section: "Backup", Title: "Backup", Parts: []*part{
 		{ID: "summary", IsBare: true, load: func(ctx context.Context) (*content, error) { return v.backupSummary(status(ctx)) }},
-		{ID: "marks", Title: "Marks", Actions: []link{{Text: "Mark a point", URL: changeURL("mark")}}, load: ifOn(with(status, markList))},
+		{ID: "marks", Title: "Marks", Actions: []link{{Text: "Mark a restore point", URL: changeURL("mark")}}, load: ifOn(with(status, markList))},
 		{ID: "deleted", Title: "Deleted topics", Filter: "deleted topics", load: ifOn(with(topics, deletedList))},
-		{ID: "restores", Title: "Restores of topics", load: ifOn(with(topics, restoreList))},
+		{ID: "restores", Title: "Topic restores", load: ifOn(with(topics, restoreList))},
 	}})
 }
 
@@ -82,10 +82,10 @@ func (v *visit) backupSummary(s backupstatus.Status, err error) (*content, error
 		return nil, err
 	case !s.IsOn:
 		return &content{
-			Text:     "This cluster has no backup. With one, you can restore the cluster to an instant, and bring a deleted topic back.",
+			Text:     "This cluster has no backup. With one, you can restore the cluster to a point in time, and restore a deleted topic.",
 			Problems: v.backupProblems(&s),
 			Steps: []step{
-				{Title: "1. Make a key", Text: "All objects are encrypted with it. Keep a copy outside of the cluster.", Command: "(umask 077; head -c 32 /dev/urandom | base64 > key)"},
+				{Title: "1. Create an encryption key", Text: "All objects are encrypted with it. Keep a copy outside of the cluster.", Command: "(umask 077; head -c 32 /dev/urandom | base64 > key)"},
 				{Title: "2. Start the nodes with a bucket", Text: "Give these flags to every node. A directory that all nodes share works too.", Command: "--bucket s3://BUCKET/PREFIX --bucket-key-file key"},
 			},
 		}, nil
@@ -94,18 +94,18 @@ func (v *visit) backupSummary(s backupstatus.Status, err error) (*content, error
 		if p == nil {
 			return fact{Label: label, Value: "none yet"}
 		}
-		return fact{Label: label, Value: formatMillis(float64(pointAge(&s, p))) + " ago", Hint: fmt.Sprintf("point %d, %s", p.Number, formatSecond(p.Time))}
+		return fact{Label: label, Value: formatMillis(float64(pointAge(&s, p))) + " ago", Hint: fmt.Sprintf("restore point %d, %s", p.Number, formatSecond(p.Time))}
 	}
-	c := &content{Problems: v.backupProblems(&s), Facts: []fact{pointFact("Newest exact point", s.NewestExact)}}
+	c := &content{Problems: v.backupProblems(&s), Facts: []fact{pointFact("Newest consistent restore point", s.NewestExact)}}
 	if s.Trouble() != "" {
 		c.Facts[0].Tone = "warning"
 	}
 	if s.Newest != nil && !s.Newest.IsExact {
-		c.Facts = append(c.Facts, pointFact("Newest loose point", s.Newest))
+		c.Facts = append(c.Facts, pointFact("Newest inconsistent restore point", s.Newest))
 	}
-	c.Facts = append(c.Facts, pointFact("Oldest point", s.Oldest))
+	c.Facts = append(c.Facts, pointFact("Oldest restore point", s.Oldest))
 	if s.WindowMs > 0 {
-		c.Facts = append(c.Facts, fact{Label: "Window", Value: formatMillis(float64(s.WindowMs)), Hint: "a point every " + formatMillis(float64(s.IntervalMs))})
+		c.Facts = append(c.Facts, fact{Label: "Retention window", Value: formatMillis(float64(s.WindowMs)), Hint: "a restore point every " + formatMillis(float64(s.IntervalMs))})
 	}
 	c.Facts = append(c.Facts, fact{Label: "Bucket", Value: cmp.Or(s.Address, "-"), Tone: "mono"})
 	return c, nil
@@ -130,22 +130,22 @@ func (v *visit) backupProblems(s *backupstatus.Status) (out []operate.Problem) {
 		}
 	}
 	if s.Newest != nil && !s.Newest.IsExact {
-		out = append(out, operate.Problem{Severity: operate.Note, Text: "The newest point is loose, so it may have torn transactions.", Why: strings.Join(s.WhyLoose, "; ")})
+		out = append(out, operate.Problem{Severity: operate.Note, Text: "The newest restore point is inconsistent, so it may have partial transactions.", Why: strings.Join(s.WhyLoose, "; ")})
 	}
 	if len(s.Marks) > 0 && pointAge(s, &s.Marks[0].Point) > s.WindowMs {
-		out = append(out, operate.Problem{Severity: operate.Note, Text: "The mark " + s.Marks[0].Name + " is older than the window, so the bucket only grows.", Next: "remove the mark to let old points go"})
+		out = append(out, operate.Problem{Severity: operate.Note, Text: "The mark " + s.Marks[0].Name + " is older than the backup retention window, so the bucket only grows.", Next: "remove the mark to let old restore points expire"})
 	}
 	if s.IsPaused {
 		out = append(out, operate.Problem{
-			Severity: operate.Note, Text: "Retention and the expiry of offsets are paused since the restore of this cluster.",
-			Next: "'" + v.command("config unset", []string{"brokers", "cluster.restore.paused"}) + "' lets them go on",
+			Severity: operate.Note, Text: "Retention and offset expiration are paused since the restore of this cluster.",
+			Next: "'" + v.command("config unset", []string{"brokers", "cluster.restore.paused"}) + "' resumes them",
 		})
 	}
 	return out
 }
 
 func markList(_ context.Context, s backupstatus.Status) (*content, error) {
-	t := newTable("There are no marks. A mark keeps an exact point and all later ones, also past the window.", "Mark", "#Point", "Time (UTC)", "#Age", "")
+	t := newTable("There are no marks. A mark keeps a consistent restore point and all later ones, even past the backup retention window.", "Mark", "#Point", "Time (UTC)", "#Age", "")
 	for _, m := range slices.Backward(s.Marks) {
 		t.add(text(m.Name), plainNumber(m.Number), timeCell(m.Time), age(pointAge(&s, &m.Point)), links(link{"Remove", changeURL("unmark", "name", m.Name), "danger"}))
 	}
@@ -193,7 +193,7 @@ func restoreList(_ context.Context, topics backupTopics) (*content, error) {
 		}
 		point := timeCell(r.Point.Time)
 		if !r.Point.IsExact {
-			point.Text += " (loose)"
+			point.Text += " (inconsistent)"
 		}
 		t.add(name, state, text(r.From), point, timeCell(r.BeganAt), outcome, actions)
 	}
@@ -204,7 +204,7 @@ func restoreList(_ context.Context, topics backupTopics) (*content, error) {
 func describeOutcome(r *backupstatus.TopicRestore) string {
 	out := []string{counted(r.Partitions, "partition") + ", " + counted(r.Offsets, "offset")}
 	if r.Groups > 0 {
-		out[0] += ", the positions of " + counted(r.Groups, "group")
+		out[0] += ", the offsets of " + counted(r.Groups, "group")
 	}
 	if r.IsIncomplete {
 		out = append(out, "the last records before the deletion may be missing")
@@ -220,7 +220,7 @@ func describeOutcome(r *backupstatus.TopicRestore) string {
 		out = append(out, "aborted "+counted(r.AbortedCount, "open transaction")+": "+operate.FormatNames(places))
 	}
 	if len(r.SkippedGroups) > 0 {
-		out = append(out, "no positions for groups that have another type by now: "+operate.FormatNames(r.SkippedGroups))
+		out = append(out, "no offsets for groups that have another type by now: "+operate.FormatNames(r.SkippedGroups))
 	}
 	return strings.Join(out, "; ")
 }

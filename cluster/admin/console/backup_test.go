@@ -73,7 +73,7 @@ func (w *world) backupActions() []action {
 func startBackedUpNode(t *testing.T) (*world, *user) {
 	w := startWorld(t, 1, false, withBackup(t, map[string]string{"offsets.topic.replication.factor": "1"}))
 	u := w.newUser(w.url)
-	u.want("/backup", "Newest exact point", " ago point ", "Window 7 d", w.bucket)
+	u.want("/backup", "Newest consistent restore point", " ago restore point ", "Retention window 7 d", w.bucket)
 	return w, u
 }
 
@@ -90,19 +90,19 @@ func TestWithoutABackupTheConsoleSaysSo(t *testing.T) {
 	u.want("/backup", "This cluster has no backup", "--bucket-key-file")
 	u.want("/change/mark", "has no backup")
 	u.want("/change/restore?topic=t", "has no backup")
-	u.wantText(u.deleteTopic("t", "for good", "since the cluster has no backup"), http.StatusOK, "Topic t was deleted. It cannot be undeleted.")
+	u.wantText(u.deleteTopic("t", "permanently deleted", "since the cluster has no backup"), http.StatusOK, "Topic t was deleted. It cannot be undeleted.")
 }
 
 func TestTheResultOfADeletionLeadsToThatVeryTopic(t *testing.T) {
 	t.Parallel()
 	w, u := startBackedUpNode(t)
 	w.createTopic("scratch", 1, 1, "backup.enable=false")
-	u.wantText(u.deleteTopic("scratch", "for good", "since it has backup.enable=false"), http.StatusOK, "It cannot be undeleted.")
+	u.wantText(u.deleteTopic("scratch", "permanently deleted", "since it has backup.enable=false"), http.StatusOK, "It cannot be undeleted.")
 
 	w.createTopic("t", 1, 1)
 	w.produce(&kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t"})
 	u.wantText(u.do("/change/trim?topic=t", values("until", "end")), http.StatusOK, "restored as a copy")
-	result := u.wantText(u.deleteTopic("t", "can be brought back from the backup for 7 d"), http.StatusOK, "It can be brought back until")
+	result := u.wantText(u.deleteTopic("t", "can be undeleted from the backup for 7 d"), http.StatusOK, "It can be undeleted until")
 	link := result.find(`href="(/change/undelete[^"]*)"`)[0]
 	w.createTopic("t", 2, 1)
 	u.wantText(u.do(link, values()), http.StatusUnprocessableEntity, "topic t exists")
@@ -169,5 +169,5 @@ func TestTroubleOfTheBackupIsLinkedAndWarnedOf(t *testing.T) {
 		t.Errorf("the overview has no link from the problem to /backup: %s", r.text())
 	}
 	u.want("/backup", "warning the newest exact point of the backup is")
-	u.wantText(u.deleteTopic("t", "The backup has trouble"), http.StatusOK, "Its newest records may be lost")
+	u.wantText(u.deleteTopic("t", "The backup has a problem"), http.StatusOK, "Its newest records may be lost")
 }

@@ -25,7 +25,7 @@ func (s *session) optionalBackupStatus(ctx context.Context) (backupstatus.Status
 	case errors.Is(err, operate.ErrNoBackups):
 		return status, err
 	case err == nil && !status.IsOn:
-		return status, errors.New("this cluster has no backup; the page Backup says how to turn one on")
+		return status, errors.New("this cluster has no backup; the Backup page says how to turn one on")
 	}
 	return status, nil
 }
@@ -41,12 +41,12 @@ func planMark(_ context.Context, v *visit, form url.Values) (*change, error) {
 		return nil, errors.New("the mark needs a name")
 	}
 	c := &change{
-		summary: "The cluster will take an exact point now, with the mark " + name + ". That point and all later ones are kept until the mark is removed, so the bucket grows meanwhile.",
-		button:  "Mark a point", next: backupURL, Command: v.command("bucket mark", []string{name}),
+		summary: "The cluster will create a consistent restore point now, with the mark " + name + ". That restore point and all later ones are kept until the mark is removed, so the bucket grows meanwhile.",
+		button:  "Mark a restore point", next: backupURL, Command: v.command("bucket mark", []string{name}),
 	}
 	c.apply = func(ctx context.Context) error {
 		m, err := v.cluster.MarkPoint(ctx, name)
-		c.Done = fmt.Sprintf("The exact point %d of %s has the mark %s.", m.Number, formatSecond(m.Time), name)
+		c.Done = fmt.Sprintf("The consistent restore point %d of %s has the mark %s.", m.Number, formatSecond(m.Time), name)
 		return err
 	}
 	return c, nil
@@ -59,7 +59,7 @@ func planUnmark(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 		return &change{summary: "There is no such mark."}, nil
 	}
 	return &change{
-		summary: "The mark will be removed. Points that are older than the window, and that no other mark keeps, are then deleted for good.",
+		summary: "The mark will be removed. Restore points that are older than the backup retention window, and that no other mark keeps, are then permanently deleted.",
 		button:  "Remove mark", confirm: name, Done: "The mark " + name + " was removed.", next: backupURL, Command: v.command("bucket unmark", []string{name}),
 		apply: func(ctx context.Context) error { return v.cluster.UnmarkPoint(ctx, name) },
 	}, err
@@ -89,7 +89,7 @@ func undeleteFields(_ context.Context, v *visit) ([]field, error) {
 func planUndelete(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	d, err := v.findDeleted(ctx, v.param("topic"), v.param("id"))
 	if d == nil {
-		return nil, cmp.Or(err, errors.New("the backup has no such deleted topic that you may see; the page Backup lists those that it has"))
+		return nil, cmp.Or(err, errors.New("the backup has no such deleted topic that you may see; the Backup page lists those that it has"))
 	}
 	o := backupstatus.TopicOptions{As: strings.TrimSpace(form.Get("as")), DeletedID: d.ID}
 	name, flags := cmp.Or(o.As, d.Topic), []string{flag("id", d.ID)}
@@ -97,7 +97,7 @@ func planUndelete(ctx context.Context, v *visit, form url.Values) (*change, erro
 		flags = append(flags, flag("as", o.As))
 	}
 	c := &change{
-		summary: fmt.Sprintf("Topic %s will be made as %s was at its deletion at %s, with its %s, its settings and the positions of its groups. It gets a new id, for which some clients need a restart. Its retention holds at once, also for records that have expired since.",
+		summary: fmt.Sprintf("Topic %s will be created as %s was at its deletion at %s, with its %s, its settings and the offsets of its groups. It gets a new id, for which some clients need a restart. Its retention applies at once, even to records that have expired since.",
 			name, d.Topic, formatSecond(d.DeletedAt), counted(d.Partitions, "partition")),
 		button: "Undelete", Done: restoreBegun(name), next: backupURL, Command: v.command("topic undelete", []string{d.Topic}, flags...),
 		apply: func(ctx context.Context) error {
@@ -119,10 +119,10 @@ const pointTimeHint = "-10m or -2d for a time ago, or a time such as 2026-12-20 
 
 func restoreFields(ctx context.Context, v *visit) ([]field, error) {
 	status, err := v.optionalBackupStatus(ctx)
-	at := field{Name: "at", Label: "As of the time", Example: "the newest point", Kind: "time", Hint: pointTimeHint}
-	point := field{Name: "point", Label: "Or as of the mark", Hint: "The name of a mark, or the number of a point."}
+	at := field{Name: "at", Label: "As of the time", Example: "the newest restore point", Kind: "time", Hint: pointTimeHint}
+	point := field{Name: "point", Label: "Or as of the mark", Hint: "The name of a mark, or the number of a restore point."}
 	if status.Oldest != nil {
-		at.Hint += " The oldest point is of " + formatSecond(status.Oldest.Time) + "."
+		at.Hint += " The oldest restore point is from " + formatSecond(status.Oldest.Time) + "."
 	}
 	var marks []string
 	for _, m := range slices.Backward(status.Marks) {
@@ -151,7 +151,7 @@ func planRestore(ctx context.Context, v *visit, form url.Values) (*change, error
 	topic, at := v.param("topic"), strings.TrimSpace(form.Get("at"))
 	o := backupstatus.TopicOptions{As: strings.TrimSpace(form.Get("as")), Point: strings.TrimSpace(form.Get("point"))}
 	status, err := v.optionalBackupStatus(ctx)
-	when, flags := "the newest point", []string{flag("as", o.As)}
+	when, flags := "the newest restore point", []string{flag("as", o.As)}
 	switch {
 	case err != nil:
 		return nil, err
@@ -160,18 +160,18 @@ func planRestore(ctx context.Context, v *visit, form url.Values) (*change, error
 	case at != "" && o.Point != "":
 		return nil, errors.New("give either a time or a mark")
 	case o.Point != "":
-		when, flags = "the point "+o.Point, append(flags, flag("point", o.Point))
+		when, flags = "the restore point "+o.Point, append(flags, flag("point", o.Point))
 	case at != "":
 		if o.At, err = parsePointTime(at); err != nil {
 			return nil, err
 		}
 		if status.Oldest != nil && o.At.Before(status.Oldest.Time) {
-			return nil, fmt.Errorf("the oldest point is of %s: choose a later time", formatSecond(status.Oldest.Time))
+			return nil, fmt.Errorf("the oldest restore point is from %s: choose a later time", formatSecond(status.Oldest.Time))
 		}
-		when, flags = "the newest point at or before "+formatSecond(o.At), append(flags, flag("at", o.At.Format(time.RFC3339Nano)))
+		when, flags = "the newest restore point at or before "+formatSecond(o.At), append(flags, flag("at", o.At.Format(time.RFC3339Nano)))
 	}
 	return &change{
-		summary: fmt.Sprintf("Topic %s will be made as a copy of %s, from %s. The copy gets retention.ms=-1, and no offsets of groups. Topic %[2]s stays as it is.", o.As, topic, when),
+		summary: fmt.Sprintf("Topic %s will be created as a copy of %s, from %s. The copy gets retention.ms=-1, and no group offsets. Topic %[2]s stays as it is.", o.As, topic, when),
 		button:  "Restore a copy", Done: restoreBegun(o.As), next: backupURL, Command: v.command("topic restore", []string{topic}, flags...),
 		apply: func(ctx context.Context) error {
 			_, err := v.cluster.RestoreTopic(ctx, topic, o)
@@ -186,13 +186,13 @@ func planCancelRestore(ctx context.Context, v *visit, _ url.Values) (*change, er
 	checkRunning := func(ctx context.Context) error {
 		r, err := v.cluster.TopicRestore(ctx, id)
 		if err == nil && (r.ID != id || r.Topic != topic || r.State != backupstatus.Running) {
-			err = errors.New("this restore is not running; the page Backup shows how it has ended")
+			err = errors.New("this restore is not running; the Backup page shows how it has ended")
 		}
 		return err
 	}
 	return &change{
 		summary: "The restore will end without a topic, and the brokers delete what they have copied. The backup stays as it is, so you can begin again.",
-		button:  "End the restore", Done: "The restore of topic " + topic + " was cancelled.", next: backupURL, Command: v.command("topic restore", []string{topic}, "--cancel"),
+		button:  "Cancel the restore", Done: "The restore of topic " + topic + " was cancelled.", next: backupURL, Command: v.command("topic restore", []string{topic}, "--cancel"),
 		apply: func(ctx context.Context) error {
 			if err := checkRunning(ctx); err != nil {
 				return err
@@ -225,9 +225,9 @@ func (s *session) protectionOf(ctx context.Context, topic string) protection {
 	case isKeptOut:
 		return protection{reason: "it has backup.enable=false"}
 	case err == nil && status.Newest == nil:
-		return protection{reason: "the backup has no point yet"}
+		return protection{reason: "the backup has no restore point yet"}
 	case lacksRight(err) || lacksRight(settingsErr):
-		return protection{isUnknown: true, reason: "that needs the rights describe and describe-configs on the cluster, and describe-configs on the topic"}
+		return protection{isUnknown: true, reason: "that needs the permissions describe and describe-configs on the cluster, and describe-configs on the topic"}
 	case err != nil || settingsErr != nil:
 		return protection{isUnknown: true, reason: "the cluster did not answer about its backup"}
 	}
@@ -240,24 +240,24 @@ func (s *session) copyAdvice(ctx context.Context, topic string) string {
 	if !s.protectionOf(ctx, topic).isCovered {
 		return ""
 	}
-	return " The records that the backup has can still be restored as a copy, within its window."
+	return " The records that the backup has can still be restored as a copy, within its retention window."
 }
 
 // describeDeletion sets the texts of the review for the deletion of a topic. contents is what is deleted with it.
 func (p protection) describeDeletion(c *change, contents string) {
 	switch {
 	case p.isCovered:
-		c.summary = fmt.Sprintf("The topic will be deleted, with %s. It can be brought back from the backup for %s, on the page Backup.", contents, formatMillis(float64(p.status.WindowMs)))
+		c.summary = fmt.Sprintf("The topic will be deleted, with %s. It can be undeleted from the backup for %s, on the Backup page.", contents, formatMillis(float64(p.status.WindowMs)))
 		if trouble := p.status.Trouble(); trouble != "" {
-			c.notes = []string{"The backup has trouble, so records of the topic may be lost: " + trouble}
+			c.notes = []string{"The backup has a problem, so records of the topic may be lost: " + trouble}
 		} else if p.status.NewestExact == nil {
-			c.notes = []string{"The backup has no exact point yet, so records of the topic may be lost."}
+			c.notes = []string{"The backup has no consistent restore point yet, so records of the topic may be lost."}
 		}
 	case p.isUnknown:
 		c.summary = "The topic will be deleted, with " + contents + "."
-		c.notes = []string{"The console cannot tell whether the topic can be brought back: " + p.reason + ". Without a backup, it is deleted for good."}
+		c.notes = []string{"The console cannot tell whether the topic can be undeleted: " + p.reason + ". Without a backup, it is permanently deleted."}
 	default:
-		c.summary = "The topic will be deleted for good, with " + contents + ". It cannot be brought back, since " + p.reason + "."
+		c.summary = "The topic will be permanently deleted, with " + contents + ". It cannot be undeleted, since " + p.reason + "."
 	}
 }
 
@@ -268,13 +268,13 @@ func (s *session) reportDeletion(ctx context.Context, c *change, t kadm.TopicDet
 	defer cancel()
 	switch d, err := s.findDeleted(ctx, t.Topic, wire.TopicID(t.ID).String()); {
 	case d != nil:
-		c.Done, c.DoneLink = c.Done+" It can be brought back until "+formatSecond(d.KeptUntil)+".", link{Text: "Undelete", URL: undeleteURL(*d)}
+		c.Done, c.DoneLink = c.Done+" It can be undeleted until "+formatSecond(d.KeptUntil)+".", link{Text: "Undelete", URL: undeleteURL(*d)}
 		if status, err := s.cluster.BackupStatus(ctx); err == nil && status.Trouble() != "" {
 			c.Done += " Its newest records may be lost, since " + status.Trouble() + "."
 		}
 	case err == nil || errors.Is(err, operate.ErrNoBackups):
 		c.Done += " It cannot be undeleted."
 	default:
-		c.Done, c.DoneLink = c.Done+" The console cannot tell whether it can be brought back.", link{Text: "Open the page Backup", URL: backupURL}
+		c.Done, c.DoneLink = c.Done+" The console cannot tell whether it can be undeleted.", link{Text: "Open the Backup page", URL: backupURL}
 	}
 }

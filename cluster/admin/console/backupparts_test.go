@@ -21,7 +21,7 @@ func TestTheSummaryOfTheBackupShowsRareStates(t *testing.T) {
 	}
 	c, err := v.backupSummary(status, nil)
 	shown := fmt.Sprint(c.Facts, c.Problems)
-	for _, want := range []string{"Newest exact point 35 s ago", "Newest loose point 5 s ago", "Oldest point 3 d ago", "t:0 has no leader", "a pack is missing", "drill is older", "cluster.restore.paused"} {
+	for _, want := range []string{"Newest consistent restore point 35 s ago", "Newest inconsistent restore point 5 s ago", "Oldest restore point 3 d ago", "t:0 has no leader", "a pack is missing", "drill is older", "cluster.restore.paused"} {
 		if n := strings.Count(shown, want); n != 1 || err != nil {
 			t.Errorf("the summary has %q %d times, want once: %s, error %v", want, n, shown, err)
 		}

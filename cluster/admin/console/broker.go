@@ -65,7 +65,7 @@ func brokerState(b *operate.Broker) cell {
 	case b.Cordoned:
 		return badge("cordoned", "warning")
 	case b.SetAside:
-		return badge("set aside", "warning")
+		return badge("demoted", "warning")
 	}
 	return badge("alive", "good")
 }

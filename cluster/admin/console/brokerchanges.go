@@ -25,11 +25,11 @@ func (v *visit) movesChange(plan operate.Plan, command string) *change {
 		t.add(text(m.Topic), plainNumber(m.Partition), text(operate.FormatIDs(m.From)), text(operate.FormatIDs(m.To)), size(m.Bytes), text(m.Why))
 	}
 	if slices.Sort(shrinking); len(shrinking) > 0 {
-		plan.Problems = append(plan.Problems, "These topics will have fewer replicas: "+operate.FormatNames(slices.Compact(shrinking)))
+		plan.Problems = append(plan.Problems, "These topics will have a lower replication factor: "+operate.FormatNames(slices.Compact(shrinking)))
 	}
 	return &change{
-		summary: fmt.Sprintf("The replicas of %s will change, with %s to copy. All moves begin at once; the command can do a few at a time, with --watch.", counted(len(plan.Moves), "partition"), operate.FormatBytes(plan.Bytes())),
-		notes:   plan.Problems, preview: t, button: "Begin the moves", Done: "The moves have begun.", next: "/brokers", Command: command,
+		summary: fmt.Sprintf("The replicas of %s will change, with %s to copy. All reassignments start at once; the command can do a few at a time, with --watch.", counted(len(plan.Moves), "partition"), operate.FormatBytes(plan.Bytes())),
+		notes:   plan.Problems, preview: t, button: "Start reassignments", Done: "The reassignments have started.", next: "/brokers", Command: command,
 		apply: func(ctx context.Context) error {
 			now, err := v.cluster.PartitionStates(ctx)
 			if err != nil {
@@ -77,10 +77,10 @@ func planDrain(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	}
 	c := v.movesChange(plan, "")
 	if len(plan.Moves) == 0 && len(plan.Problems) > 0 {
-		c.summary = "No replica can leave this broker. Let another broker join, or give its topics fewer replicas."
+		c.summary = "No replica can leave this broker. Let another broker join, or give its topics a lower replication factor."
 		return c, err
 	}
-	c.summary = "The broker will be cordoned, and gets no new replicas until it is uncordoned. " + c.summary + " The drain plans again, and so takes replicas along that come meanwhile."
+	c.summary = "The broker will be cordoned, and gets no new replicas until it is uncordoned. " + c.summary + " The drain plans again, and so includes replicas that are added meanwhile."
 	c.button, c.confirm, c.next, c.Command = "Drain", itoa(id), "/brokers", v.command("node drain", []string{itoa(id)})
 	c.Done = fmt.Sprintf("Broker %d is cordoned, and its replicas are moving.", id)
 	c.apply = func(ctx context.Context) error { return v.cluster.Drain(ctx, id, operate.MoveOptions{}, nil) }
@@ -123,7 +123,7 @@ func planElect(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 func planCancelMoves(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	moves, err := v.cluster.MovesUnderWay(ctx)
 	if len(moves) == 0 {
-		return &change{summary: "No partition is being moved."}, err
+		return &change{summary: "No partition is being reassigned."}, err
 	}
 	t, partitions := newTable("", "Topic", "#Partition", "Adding", "#Copied"), kadm.TopicsSet{}
 	for _, m := range moves {
@@ -131,7 +131,7 @@ func planCancelMoves(ctx context.Context, v *visit, _ url.Values) (*change, erro
 		partitions.Add(m.Topic, m.Partition)
 	}
 	return &change{
-		summary: "These partitions will keep the replicas that they had.", preview: t, button: "Cancel the moves", Done: "The moves were cancelled.", next: "/brokers",
+		summary: "These partitions will keep the replicas that they had.", preview: t, button: "Cancel reassignments", Done: "The reassignments were cancelled.", next: "/brokers",
 		Command: v.command("reassign cancel", nil, "--all"),
 		apply: func(ctx context.Context) error {
 			_, err := v.cluster.CancelMoves(ctx, partitions)

@@ -17,7 +17,7 @@ func brokersPage(v *visit) {
 		Section: "Brokers", Title: "Brokers", Actions: []link{{Text: "Elect preferred leaders", URL: changeURL("elect")}, {Text: "Balance", URL: changeURL("balance")}},
 		Parts: []*part{
 			{ID: "brokers", load: v.brokerList},
-			{ID: "moves", Title: "Moves", Actions: []link{{Text: "Cancel all", URL: changeURL("cancel-moves")}}, load: v.moves},
+			{ID: "moves", Title: "Reassignments", Actions: []link{{Text: "Cancel all", URL: changeURL("cancel-moves")}}, load: v.moves},
 			{ID: "disks", Title: "Disks", load: func(ctx context.Context) (*content, error) { return v.disksOf(ctx, operate.NoBroker) }},
 			{ID: "quorum", Title: "Metadata quorum", load: v.quorum},
 		},
@@ -74,7 +74,7 @@ func (v *visit) rackTraffic(ctx context.Context, brokers []*operate.Broker) []fa
 	}
 	return []fact{
 		{Label: "Replication across racks", Value: operate.FormatBytes(sum.Replication), Hint: since},
-		{Label: "Replication through the bucket", Value: operate.FormatBytes(sum.Bucket), Hint: "in place of crossing racks"},
+		{Label: "Replication through the bucket", Value: operate.FormatBytes(sum.Bucket), Hint: "instead of crossing racks"},
 		{Label: "Consumers across racks", Value: operate.FormatBytes(sum.Consumers), Hint: "only those with client.rack"},
 	}
 }
@@ -84,7 +84,7 @@ func (v *visit) moves(ctx context.Context) (*content, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &content{Table: newTable("No partition is being moved.", "Topic", "#Partition", "Adding", "Removing", "Copied")}
+	c := &content{Table: newTable("No partition is being reassigned.", "Topic", "#Partition", "Adding", "Removing", "Copied")}
 	if b, _ := v.cluster.Balancer(ctx); b != nil { // nil after an error
 		text := b.String()
 		c.Text, c.Notes = strings.ToUpper(text[:1])+text[1:]+".", b.Problems
@@ -100,7 +100,7 @@ func (v *visit) moves(ctx context.Context) (*content, error) {
 func (v *visit) disksOf(ctx context.Context, broker int32) (*content, error) {
 	dirs, err := v.cluster.LogDirs(ctx)
 	dirs = slices.DeleteFunc(dirs, func(d operate.LogDir) bool { return broker != operate.NoBroker && d.Broker != broker })
-	t := newTable("No broker has reported its disks. That needs the right to describe the cluster.", "#Broker", "Directory", "Disk used", "#Free", "#Topics")
+	t := newTable("No broker has reported its disks. That needs permission to describe the cluster.", "#Broker", "Directory", "Disk used", "#Free", "#Topics")
 	for _, d := range dirs {
 		used, free := unknown, unknown
 		switch {

@@ -26,7 +26,7 @@ func (v *visit) clientParts(q clientreport.Query, parts []*part, show ...func([]
 				c.Notes = append(c.Notes, "The clients of these brokers are missing, since they have not reported: "+operate.FormatIDs(list.Silent)+".")
 			}
 			if i == 0 && list.Omitted > 0 {
-				c.Notes = append(c.Notes, "The brokers had no room for "+counted(list.Omitted, "client")+".")
+				c.Notes = append(c.Notes, "The brokers' client lists are full, and omit "+counted(list.Omitted, "client")+".")
 			}
 			return c, err
 		}
@@ -49,7 +49,7 @@ func clientPage(v *visit) {
 func clientName(id string) string { return cmp.Or(id, "(no id)") }
 
 func libraryName(k clientreport.Key) string {
-	return cmp.Or(strings.TrimSpace(k.Library+" "+k.Version), "not told")
+	return cmp.Or(strings.TrimSpace(k.Library+" "+k.Version), "not reported")
 }
 
 // origin tells apart the clients with one id.
@@ -103,10 +103,10 @@ func listClientCodes(list []clientreport.Client) *content {
 			t.add(text(code.Name), kind, origin(c.Key), count(code.Count), age(code.AgeMs))
 		}
 		if c.FailedRecords > 0 {
-			t.add(text("Records that the client has given up"), badge("error", "critical"), origin(c.Key), count(c.FailedRecords), unknown)
+			t.add(text("Records that the client failed to send"), badge("error", "critical"), origin(c.Key), count(c.FailedRecords), unknown)
 		}
 		if c.RetriedRecords > 0 {
-			t.add(text("Records that the client has sent again"), badge("retry", "note"), origin(c.Key), count(c.RetriedRecords), unknown)
+			t.add(text("Records that the client has retried"), badge("retry", "note"), origin(c.Key), count(c.RetriedRecords), unknown)
 		}
 	}
 	return &content{Table: t}

@@ -123,7 +123,7 @@ func (v *visit) connectorTasks(ctx context.Context, c connect.Connector) (*conte
 	}
 	// A trace may quote records, or a secret that was not recognized.
 	if len(out.Traces) > 0 && v.needOnCluster(ctx, kmsg.ACLOperationAlter) != nil {
-		out.Traces, out.Text = nil, "The traces of failures are shown to users who may alter the cluster."
+		out.Traces, out.Text = nil, "The stack traces of failures are shown to users who may alter the cluster."
 	}
 	return out, nil
 }
@@ -191,7 +191,7 @@ func pauseConnector(c connect.Connector, client *connect.Client) *change {
 
 func resumeConnector(c connect.Connector, client *connect.Client) *change {
 	return &change{
-		summary: "The connector and its tasks will go on from their offsets.", button: "Resume", Done: "Kafka Connect resumes the connector.",
+		summary: "The connector and its tasks will resume from their offsets.", button: "Resume", Done: "Kafka Connect resumes the connector.",
 		apply: func(ctx context.Context) error { return client.Resume(ctx, c.Name) },
 	}
 }
@@ -199,7 +199,7 @@ func resumeConnector(c connect.Connector, client *connect.Client) *change {
 func restartConnector(c connect.Connector, client *connect.Client) *change {
 	summary, onlyFailed := "The connector and all its tasks will be restarted.", c.State == "FAILED" || countTasks(c, "FAILED") > 0
 	if onlyFailed {
-		summary = "What has failed will be restarted, and the other tasks go on."
+		summary = "What has failed will be restarted, and the other tasks keep running."
 	}
 	return &change{
 		summary: summary + " A restarted task may copy its last records again.", button: "Restart", Done: "Kafka Connect has begun the restart.",

@@ -219,7 +219,7 @@ func (c *Console) survive(err *error) {
 	if reason := recover(); reason != nil {
 		c.opts.Log.Error("the console panicked", "reason", reason, "stack", string(debug.Stack()))
 		if err != nil {
-			*err = fmt.Errorf("the console has a fault here (%v); its log has the details", reason)
+			*err = fmt.Errorf("the console has an internal error here (%v); its log has the details", reason)
 		}
 	}
 }

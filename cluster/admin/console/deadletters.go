@@ -104,11 +104,11 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &content{Table: newTable("The group has no letters in "+letters.Topic+".", letterColumns...), Command: v.command("group dead-letters", []string{letters.Group})}
+	c := &content{Table: newTable("The group has no dead letters in "+letters.Topic+".", letterColumns...), Command: v.command("group dead-letters", []string{letters.Group})}
 	for i, r := range letters.Ranges {
 		if from := r.End - max(maxListedOffsets/int64(len(letters.Ranges)), 1); from > r.From {
 			letters.Ranges[i].From = from
-			c.Notes = []string{"Only the newest records of " + letters.Topic + " were read. The command below lists all letters."}
+			c.Notes = []string{"Only the newest records of " + letters.Topic + " were read. The command below lists all dead letters."}
 		}
 	}
 	if letters.Pending != "" {
@@ -126,7 +126,7 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 		})
 	})
 	if err != nil && len(c.Table.Rows) > 0 {
-		c.Notes, err = append(c.Notes, "Letters are missing: "+explain(err)), nil
+		c.Notes, err = append(c.Notes, "Dead letters are missing: "+explain(err)), nil
 	}
 	if c.Notes = append(c.Notes, v.decodingNotes(d.failure)...); !areCopied {
 		c.Notes = append(c.Notes, "A record that is not copied is at its origin, as long as retention leaves it there. The command below reads it from there.")
@@ -137,9 +137,9 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 }
 
 func resendFields(_ context.Context, v *visit) ([]field, error) {
-	fields := []field{{Name: "target", Label: "To the topic", Hint: "Every group that reads it gets the records. They keep their key, value and own headers, and get a new time."}}
+	fields := []field{{Name: "target", Label: "To the topic", Hint: "Every group that reads it gets the records. They keep their key, value and own headers, and get a new timestamp."}}
 	if v.param("offset") == "" {
-		fields = append(fields, field{Name: "from", Label: "Letters from", Example: "start", Kind: "time", Hint: positionHint}, field{Name: "until", Label: "Until", Kind: "time", Example: "end"})
+		fields = append(fields, field{Name: "from", Label: "Dead letters from", Example: "start", Kind: "time", Hint: positionHint}, field{Name: "until", Label: "Until", Kind: "time", Example: "end"})
 	}
 	return fields, nil
 }
@@ -190,13 +190,13 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 		return nil, err
 	}
 	if result.Sent == 0 {
-		c.summary = "There is no letter to send."
+		c.summary = "There is no dead letter to send."
 		return c, nil
 	}
 	for _, warning := range v.cluster.ResendWarnings(ctx, group, target) {
 		c.notes = append(c.notes, "Warning: "+warning+".")
 	}
-	c.summary = counted(result.Sent, "record") + " will be written to " + target + ". The letters stay, and nothing marks them as sent: doing this again sends the same records again."
+	c.summary = counted(result.Sent, "record") + " will be written to " + target + ". The dead letters stay, and nothing marks them as sent: doing this again sends the same records again."
 	c.apply = func(ctx context.Context) error {
 		return v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
 			result, err := v.cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: target})
@@ -239,7 +239,7 @@ func (v *visit) previewResend(ctx context.Context, c *change, letters operate.De
 		return result, errors.New("the console sends at most " + counted(maxResentLetters, "letter") + " at a time: choose a shorter range, or use 'kraftgo group resend'")
 	}
 	if more := result.Unsendable - maxNotes; more > 0 {
-		c.notes = append(c.notes, "Not sendable either: "+counted(more, "further letter")+".")
+		c.notes = append(c.notes, "Not sendable either: "+counted(more, "further dead letter")+".")
 	}
 	return result, err
 }

@@ -120,7 +120,7 @@ func (d *decoder) watching(inner subjects.Transport) subjects.Transport {
 		switch d.outage = nil; {
 		case lacksRegistry(failure):
 		case status == http.StatusForbidden:
-			d.doubt = cmp.Or(d.doubt, errors.New("it seems to name a schema that you may not read. That needs the right read or write on the topic of a subject that has the schema; "+
+			d.doubt = cmp.Or(d.doubt, errors.New("it seems to name a schema that you may not read. That needs read or write permission on the topic of a subject that has the schema; "+
 				"a super user adds it with 'kraftgo acl grant'"))
 			status = http.StatusNotFound
 		case err != nil || status >= http.StatusInternalServerError:

@@ -24,7 +24,7 @@ func produceFields(ctx context.Context, v *visit) ([]field, error) {
 	if err != nil {
 		return nil, err
 	}
-	value := field{Name: "value", Label: "Value", Kind: "textarea", Value: d.value.text, Hint: cmp.Or(d.value.hint, "Text in UTF-8.") + " Ctrl+Enter goes on to the review."}
+	value := field{Name: "value", Label: "Value", Kind: "textarea", Value: d.value.text, Hint: cmp.Or(d.value.hint, "Text in UTF-8.") + " Ctrl+Enter continues to the review."}
 	null := field{Name: "null", Label: "No value: a tombstone, which deletes the key in a compacted topic", Kind: "checkbox"}
 	partition := field{Name: "partition", Label: "Partition", Kind: "number", Example: "by the key"}
 	if d.value.text != "" {

@@ -39,7 +39,7 @@ var (
 func compactJSON(text []byte) ([]byte, error) {
 	if e, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
 		line := 1 + bytes.Count(text[:min(max(int(e.Offset)-1, 0), len(text))], []byte("\n"))
-		return nil, fmt.Errorf("it is not JSON: line %d: %w. Mend it, or send it as text", line, e)
+		return nil, fmt.Errorf("it is not JSON: line %d: %w. Fix it, or send it as text", line, e)
 	}
 	var out bytes.Buffer
 	err := json.Compact(&out, text)
@@ -95,7 +95,7 @@ func (v *visit) schemaEncoding(name string, p recordPart, version subjects.Versi
 	})
 	encode := func(ctx context.Context, text []byte) ([]byte, error) {
 		if records.HasWriteRules(version.RuleSet) {
-			return nil, errors.New("its schema has rules, which the console does not run, so a field that they encrypt would be sent in clear. 'kraftgo produce --encode --force' sends it nevertheless")
+			return nil, errors.New("its schema has rules, which the console does not run, so a field that they encrypt would be sent unencrypted. 'kraftgo produce --encode --force' sends it nevertheless")
 		}
 		if len(bytes.TrimSpace(text)) == 0 {
 			return nil, errors.New("it is empty, and a schema needs JSON. For a tombstone, tick the box")

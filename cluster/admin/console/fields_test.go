@@ -75,7 +75,7 @@ func TestRecordsAreFilteredAndShownByField(t *testing.T) {
 		t.Errorf("the next step of a tail, %s, has other columns than the first", next)
 	}
 	for want, query := range map[string][]string{
-		"where: at the end: want a value": {"where", "a ="}, "columns: at character 3": {"columns", "a b"}, "until: the place": {"until", "soon"},
+		"where: at the end: want a value": {"where", "a ="}, "columns: at character 3": {"columns", "a b"}, "until: the position": {"until", "soon"},
 		"shows at most 16": {"columns", strings.Repeat("a,", 16) + "a"}, "may have 4096": {"where", strings.Repeat("a", 5000)},
 	} {
 		u.see(withQuery(path, query...), want)

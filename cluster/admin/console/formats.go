@@ -31,7 +31,7 @@ func readFormats(query url.Values) (chosenFormats, error) {
 	c := chosenFormats{cmp.Or(query.Get("keyas"), asGuessed), cmp.Or(query.Get("valueas"), asGuessed)}
 	for _, name := range []string{c.key, c.value} {
 		if !isAutomatic(name) && name != asStored && formats.Named(name) == nil {
-			return c, fmt.Errorf("there is no format %.40q; choose one in the form of the tab Records", name)
+			return c, fmt.Errorf("there is no format %.40q; choose one in the form of the Records tab", name)
 		}
 	}
 	return c, nil

@@ -12,7 +12,7 @@ import (
 
 func resetFields(context.Context, *visit) ([]field, error) {
 	return []field{
-		{Name: "to", Label: "Go on from", Kind: "time", Hint: positionHint},
+		{Name: "to", Label: "Reset to", Kind: "time", Hint: positionHint},
 		{Name: "topic", Label: "Topic", Example: "all in which the group has offsets"},
 		{Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 	}, nil
@@ -55,13 +55,13 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	}
 	c := &change{
 		summary: "The group's offsets will be replaced.", preview: t, button: "Reset offsets", confirm: group, Done: "The offsets of " + counted(len(changes), "partition") + " were reset.",
-		next: groupCell(group).URL, Command: v.command("group reset", []string{group}, append(flags, topics, flag("to", word), "--execute")...),
+		next: groupCell(group).URL, Command: v.command("group reset", []string{group}, append(flags, topics, flag("to", word), "--yes")...),
 		apply: func(ctx context.Context) error { return v.cluster.ResetOffsets(ctx, group, changes) },
 	}
 	if isShare {
 		t.Columns[2].Name = "Start"
-		c.summary = "The group's start offsets will be replaced. All records from there on are delivered anew, also those that were accepted or dead. " +
-			"Dead letters that are not written yet are given up."
+		c.summary = "The group's start offsets will be replaced. All records from there on are redelivered, even accepted or dead-lettered ones. " +
+			"Dead letters that are not written yet are discarded."
 	}
 	for _, offset := range changes {
 		c.topics = append(c.topics, offset.Topic)

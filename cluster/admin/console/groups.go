@@ -194,7 +194,7 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 			{Label: "Partitions", Value: formatCount(int64(len(d.Offsets))), Hint: "assigned or with an offset"},
 			{Label: "Coordinator", Value: "broker " + itoa(d.Coordinator), URL: brokerURL(itoa(d.Coordinator))},
 		},
-		Charts: []chart{newChart("Lag in records, since your first look", records, formatAmount), newChart("Age of the oldest unread record", behind, formatMillis)},
+		Charts: []chart{newChart("Lag in records, since your first visit", records, formatAmount), newChart("Age of the oldest unread record", behind, formatMillis)},
 	}
 	if d.Type == operate.ShareGroup {
 		addShareSummary(c, d)

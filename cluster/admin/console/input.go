@@ -17,7 +17,7 @@ import (
 func parseNumber(label, text string, least, most int64) (int64, error) {
 	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	if err != nil || n < least || n > most {
-		return 0, fmt.Errorf("%s: %q is no whole number from %d to %d", label, text, least, most)
+		return 0, fmt.Errorf("%s: %q is not a whole number from %d to %d", label, text, least, most)
 	}
 	return n, nil
 }
@@ -48,7 +48,7 @@ func parsePosition(text string) (p operate.Position, word string, err error) {
 	switch n, numberErr := strconv.ParseInt(word, 10, 64); {
 	case numberErr != nil || n < 0:
 		if err != nil {
-			err = fmt.Errorf("the place %q is none of these: %s", text, positionHint)
+			err = fmt.Errorf("the position %q is none of these: %s", text, positionHint)
 		}
 	case err == nil && n < leastPlainMillis:
 		err = fmt.Errorf("%d could be an offset or a time: write offset:%[1]d, or a time such as 2026-12-20 10:00+01:00", n)

@@ -121,19 +121,19 @@ func (c *Console) mayLogIn(w http.ResponseWriter, r *http.Request) bool {
 		http.Redirect(w, r, rootOf(r)+"/", http.StatusSeeOther)
 	case !c.offersLogin() && hasAnonymous:
 		refuse(w, http.StatusForbidden, "This console is for its own machine",
-			"The cluster has no logins. Run 'kraftgo console -b HOST:PORT' on your machine, or start the node with console.remote.anonymous.enable=true, which lets in all who can reach this port.")
+			"The cluster has no authentication. Run 'kraftgo console -b HOST:PORT' on your machine, or start the node with console.remote.anonymous.enable=true, which lets in all who can reach this port.")
 	case !c.offersLogin() && c.opts.NeedsLogin:
 		refuse(w, http.StatusForbidden, "This console cannot log you in",
-			"The admin listener needs a login, and no listener for clients takes a password or token without a certificate. Run 'kraftgo console' on your machine.")
+			"The admin listener requires authentication, and no client listener accepts a password or token without a certificate. Run 'kraftgo console' on your machine.")
 	case !c.offersLogin():
 		refuse(w, http.StatusForbidden, "This console cannot log you in",
 			"Clients of this node need a certificate or a Kerberos ticket. Run 'kraftgo console --command-config FILE' on your machine.")
 	case !isEncrypted(r) && !isLocal(r) && c.opts.URL != nil:
 		refuse(w, http.StatusForbidden, "A login needs TLS",
-			"Your login would travel in clear. A proxy on the node's machine must set X-Forwarded-Proto to https, and console.url must begin with https. For a proxy elsewhere, start the node with admin.security.protocol=SASL_SSL.")
+			"Your credentials would be sent unencrypted. A proxy on the node's machine must set X-Forwarded-Proto to https, and console.url must begin with https. For a proxy elsewhere, start the node with admin.security.protocol=SASL_SSL.")
 	case !isEncrypted(r) && !isLocal(r):
 		refuse(w, http.StatusForbidden, "A login needs TLS",
-			"Your password would travel in clear. Start the node with admin.security.protocol=SASL_SSL, or run 'kraftgo console --command-config FILE' on your machine.")
+			"Your password would be sent unencrypted. Start the node with admin.security.protocol=SASL_SSL, or run 'kraftgo console --command-config FILE' on your machine.")
 	default:
 		return true
 	}
@@ -187,7 +187,7 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {
-		c.showLogin(w, r, http.StatusUnauthorized, "The cluster refuses this login. Check the user and the password or token.")
+		c.showLogin(w, r, http.StatusUnauthorized, "The cluster refuses these credentials. Check the user and the password or token.")
 		return
 	}
 	if err == nil {
@@ -243,7 +243,7 @@ func (c *Console) readLogin(r *http.Request) (string, []sasl.Mechanism) {
 // authenticate tries the form's login at each entrance, and returns a session for the first that accepts it.
 func (c *Console) authenticate(r *http.Request, user string, mechanisms []sasl.Mechanism) (*session, error) {
 	if !c.logins.running.take(r.Context()) {
-		return nil, errors.New("too many logins are under way; try again")
+		return nil, errors.New("too many logins are in progress; try again")
 	}
 	defer c.logins.running.release()
 	var failure error

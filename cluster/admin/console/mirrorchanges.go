@@ -26,7 +26,7 @@ func planPauseMirror(ctx context.Context, v *visit, _ url.Values) (*change, erro
 func planResumeMirror(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	m, err := v.cluster.Mirror(ctx, v.param("mirror"))
 	return &change{
-		summary: "The mirror will go on copying. A cut-over that was interrupted ends, and stopped partitions are checked again.",
+		summary: "The mirror will resume replication. A cutover that was interrupted ends, and stopped partitions are checked again.",
 		button:  "Resume", Done: "The mirror is resumed.", next: mirrorURL(m.Name), Command: v.command("mirror resume", []string{m.Name}),
 		apply: func(ctx context.Context) error { return v.cluster.ResumeMirror(ctx, m.Name) },
 	}, err
@@ -38,7 +38,7 @@ func planDeleteMirror(ctx context.Context, v *visit, _ url.Values) (*change, err
 		return &change{summary: "The mirror has topics that are not writable. Cut over, fail over, or pause the mirror and delete them."}, err
 	}
 	return &change{
-		summary: "The mirror will be deleted with its login. Its topics stay. Records that still arrive at the source are no longer reported, and the direction cannot be reversed afterwards.",
+		summary: "The mirror will be deleted with its credentials. Its topics stay. Records that still arrive at the source are no longer reported, and the direction cannot be reversed afterwards.",
 		button:  "Delete mirror", confirm: m.Name, Done: "Mirror " + m.Name + " was deleted.", next: "/mirrors", Command: v.command("mirror delete", []string{m.Name}),
 		apply: func(ctx context.Context) error { return v.cluster.DeleteMirror(ctx, m.Name) },
 	}, err
@@ -64,7 +64,7 @@ func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, f
 		c.notes = append(c.notes, "These users have no password here yet: "+operate.FormatNames(preview.MissingUsers))
 	}
 	if n := len(preview.NotCarried); n > 0 {
-		c.notes = append(c.notes, "The mirror's page lists "+counted(n, "thing")+" under Not carried.")
+		c.notes = append(c.notes, "The mirror's page lists "+counted(n, "thing")+" under Not copied.")
 	}
 	c.apply = func(ctx context.Context) error {
 		result, err := do(ctx, name, operate.CutOverOptions{Topics: topics})
@@ -96,7 +96,7 @@ func planCutOver(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 			c.preview.add(text(t.Topic), count(t.Partitions), count(t.RecordsBehind))
 		}
 	}
-	c.button, c.summary = "Cut over", "The source is quiet. When nothing is missing, these topics will be writable here with the last offsets of their groups, and are no longer copied."
+	c.button, c.summary = "Cut over", "The source is idle. Once they have caught up, these topics will be writable here with the last offsets of their groups, and are no longer copied."
 	return c, err
 }
 

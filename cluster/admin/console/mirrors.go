@@ -30,14 +30,14 @@ func (v *visit) mirrorList(ctx context.Context) (*content, error) {
 	list, err := v.cluster.Mirrors(ctx)
 	switch {
 	case errors.Is(err, operate.ErrNoMirrors):
-		return &content{Text: "Mirrors need kraftgo 0.3 or newer. This cluster can be the source of a mirror, which is shown by the cluster that gets the records."}, nil
+		return &content{Text: "Mirrors need kraftgo 0.3 or newer. This cluster can be the source of a mirror, which is shown by the target cluster."}, nil
 	case err != nil:
 		return nil, err
 	case len(list) == 0:
 		return &content{
-			Text: "There are no mirrors. A mirror copies the topics and groups of another cluster with their offsets: to move over from Kafka, or to keep a second site.",
+			Text: "There are no mirrors. A mirror copies the topics and groups of another cluster with their offsets: to migrate from Kafka, or to keep a second site.",
 			Steps: []step{{
-				Title: "Create a mirror", Text: "Put in a broker of the source, and a file with its login. With --dry-run, it only lists what it would copy.",
+				Title: "Create a mirror", Text: "Fill in a broker of the source, and a file with its credentials. With --dry-run, it only lists what it would copy.",
 				Command: v.command("mirror create", []string{"old"}, "--from HOST:PORT --from-config source.properties"),
 			}},
 		}, nil
@@ -67,7 +67,7 @@ func mirrorPage(v *visit) {
 		Parts: []*part{
 			{ID: "summary", IsBare: true, load: with(status, mirrorSummary)},
 			{ID: "topics", Title: "Topics", Filter: "topics", load: with(status, mirrorTopics)},
-			{ID: "omitted", Title: "Not carried", load: with(status, mirrorOmissions)},
+			{ID: "omitted", Title: "Not copied", load: with(status, mirrorOmissions)},
 		},
 	})
 }
@@ -101,7 +101,7 @@ func mirrorProblems(m operate.Mirror) []operate.Problem {
 	for _, t := range m.TopicStates {
 		if t.LateRecords > 0 {
 			critical = append(critical, operate.Problem{
-				Severity: operate.Critical, Text: fmt.Sprintf("The source has %s of %s that this cluster lacks, past the offsets of the switch.", counted(t.LateRecords, "record"), t.Topic),
+				Severity: operate.Critical, Text: fmt.Sprintf("The source has %s of %s that this cluster lacks, past the offsets of the cutover or failover.", counted(t.LateRecords, "record"), t.Topic),
 				Next: "stop its producers; 'kraftgo topic copy' can bring the records",
 			})
 		}
@@ -133,7 +133,7 @@ func mirrorTopics(_ context.Context, m operate.Mirror) (*content, error) {
 func mirrorOmissions(_ context.Context, m operate.Mirror) (*content, error) {
 	t := newTable("Nothing was left out.", "Kind", "Name", "Reason")
 	for _, user := range m.MissingUsers {
-		t.add(text("user"), text(escape.Name(user)), text("passwords cannot be copied; add the user on the page Security"))
+		t.add(text("user"), text(escape.Name(user)), text("passwords cannot be copied; add the user on the Security page"))
 	}
 	for _, o := range m.NotCarried {
 		t.add(text(o.Kind), text(escape.Name(o.Name)), text(o.Reason))

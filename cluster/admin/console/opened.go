@@ -22,7 +22,7 @@ type openedRecord struct {
 
 // showOpenedRecord answers the script's request for an open row. The parameter list has the query of the row's list.
 func (v *visit) showOpenedRecord(p *page, topic string, place []string) {
-	actions := v.allowed(append(p.Actions, link{Text: "Its page", URL: withParams("/topics/"+topic+"/record", place...)}))
+	actions := v.allowed(append(p.Actions, link{Text: "Record page", URL: withParams("/topics/"+topic+"/record", place...)}))
 	p.Parts = []*part{{ID: "opened", IsStatic: true, load: func(ctx context.Context) (c *content, err error) {
 		err = v.withRecord(ctx, topic, func(r *storedRecord) error {
 			views, err := v.describeRecord(ctx, r)

@@ -26,7 +26,7 @@ func overviewPage(v *visit) {
 		{ID: "summary", IsBare: true, load: with(metadata, v.summary)},
 		{ID: "health", Title: "Health", load: v.health},
 		{ID: "traffic", IsBare: true, load: with(metadata, v.traffic)},
-		{ID: "check", Title: "Check of the setup", IsStatic: checked == nil, load: func(ctx context.Context) (*content, error) { return v.findings(ctx, checked) }},
+		{ID: "check", Title: "Setup check", IsStatic: checked == nil, load: func(ctx context.Context) (*content, error) { return v.findings(ctx, checked) }},
 	}})
 }
 
@@ -74,7 +74,7 @@ func (v *visit) firstSteps(ctx context.Context, only kadm.TopicDetail) []step {
 	if isRestricted, _ := v.cluster.IsRestricted(ctx); isRestricted && topic != "" { // false after an error
 		return nil
 	} else if isRestricted {
-		return []step{{Title: "You may see no topic", Text: "The cluster has none, or no ACL lets you describe one. A super user allows it:", Command: v.command("acl grant", []string{cmp.Or(v.grantNames(nil).User, "USER"), "read", "topic", "TOPIC"})}}
+		return []step{{Title: "You may see no topic", Text: "The cluster has none, or no ACL lets you describe one. A super user can grant it:", Command: v.command("acl grant", []string{cmp.Or(v.grantNames(nil).User, "USER"), "read", "topic", "TOPIC"})}}
 	}
 	name := []string{cmp.Or(topic, "orders")}
 	steps := []step{
@@ -109,7 +109,7 @@ func (v *visit) health(ctx context.Context) (*content, error) {
 	case slices.ContainsFunc(h.Problems, operate.Problem.IsDenial):
 		c.Text = "You may not describe the cluster, so only its brokers and your topics were checked. The rest is unknown."
 	case h.Healthy() && h.IsPartial():
-		c.Text = "What could be checked shows no problem. The notes say what is unknown."
+		c.Text = "What could be checked shows no problem. The notices say what is unknown."
 	case h.Healthy():
 		c.Good = "No problems found."
 	}
@@ -198,7 +198,7 @@ func (v *visit) traffic(ctx context.Context, m kadm.Metadata) (*content, error) 
 	v.watch.mu.Lock()
 	defer v.watch.mu.Unlock()
 	return &content{
-		Text:   "From the offsets that you may see, since your first look. Bytes and latency need kraftgo's brokers, and the right to describe the cluster.",
+		Text:   "From the offsets that you may see, since your first visit. Bytes and latency need kraftgo's brokers, and permission to describe the cluster.",
 		Charts: []chart{newChart("Records written per second", v.watch.records, formatAmount), newChart("Largest lag of a group, in records", v.watch.lag, formatAmount).withLink(v.watch.largest.link())},
 	}, nil
 }

@@ -93,7 +93,7 @@ func (s *session) write(ctx context.Context, c *change, r *kgo.Record) error {
 }
 
 func sendAgainFields(_ context.Context, v *visit) ([]field, error) {
-	return []field{{Name: "target", Label: "To the topic", Value: v.param("topic"), Hint: "The copy has the same key, value and headers, and a new time. In the same topic it goes to the same partition."}}, nil
+	return []field{{Name: "target", Label: "To the topic", Value: v.param("topic"), Hint: "The copy has the same key, value and headers, and a new timestamp. In the same topic it goes to the same partition."}}, nil
 }
 
 // planSendAgain keeps only the record's place, and reads it again later: a session may have several plans.

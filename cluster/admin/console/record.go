@@ -55,7 +55,7 @@ func (v *visit) readRecord(ctx context.Context, topic string) (found *storedReco
 		sc.fetch(ctx, []*span{s})
 	}
 	if found == nil {
-		return nil, cmp.Or(s.err, sc.skipped, fmt.Errorf("there is no record at offset %d: compaction has removed it, or it is the marker of a transaction", offset))
+		return nil, cmp.Or(s.err, sc.skipped, fmt.Errorf("there is no record at offset %d: compaction has removed it, or it is a transaction marker", offset))
 	}
 	return found, nil
 }
@@ -90,7 +90,7 @@ func recordPage(v *visit) {
 	describe := v.describeRecord
 	if v.param("header") != "" {
 		p.Actions = []link{{Text: "The record", URL: withParams("/topics/"+topic+"/record", place...)}}
-		titles, describe, place = []string{"", "Name of the header", "Value of the header"}, v.describeHeader, append(place, "header", v.param("header"))
+		titles, describe, place = []string{"", "Header name", "Header value"}, v.describeHeader, append(place, "header", v.param("header"))
 	}
 	views := shared(func(ctx context.Context) (out [4]*content, err error) {
 		err = v.withRecord(ctx, topic, func(r *storedRecord) (err error) {

@@ -266,7 +266,7 @@ func recordsPage(v *visit) {
 		p.Actions = slices.Insert(p.Actions, 1, link{Text: "Export", URL: withParams(path+"/export", query...)})
 	}
 	f := &form{Action: path + "/records", IsQuery: true, Button: "Show", Fields: []field{
-		{Name: "where", Label: "Where", Example: "status = FAILED and data.amount > 100", Hint: "Where takes a field with =, !=, <, <=, >, >=, contains, present or absent. A search tells upper from lower case, unless it is like /(?i)text/."},
+		{Name: "where", Label: "Where", Example: "status = FAILED and data.amount > 100", Hint: "Where takes a field with =, !=, <, <=, >, >=, contains, present or absent. A search is case-sensitive, unless it is like /(?i)text/."},
 		{Name: "from", Label: "From", Kind: "time", Example: "newest", Hint: "From and Until take " + positionHint},
 		{Name: "until", Label: "Until", Kind: "time", Example: "end"}, {Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 		{Name: "key", Label: "Key is", Example: "text or /regex/"}, {Name: "value", Label: "Value contains", Example: "text or /regex/"},
@@ -384,7 +384,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 func (v *visit) describeTail(list *recordList, b *browse, ends cursor) {
 	list.Empty, list.Status = "Waiting for records.", "Live"
 	if left := b.left(); left > 0 && v.param("after") != "" {
-		list.Status = "Live; " + counted(left, "record") + " of the last second " + plural.Pick(left, "was", "were") + " passed over"
+		list.Status = "Live; " + counted(left, "record") + " of the last second " + plural.Pick(left, "was", "were") + " skipped"
 	}
 	list.Tail = changeParams(v.r.URL, "after", v.encodeCursor(ends), "shown", list.shown, "seen", list.seen)
 }

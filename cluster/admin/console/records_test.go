@@ -146,9 +146,9 @@ func TestOddRecordsAreShownCutAndExportedWhole(t *testing.T) {
 	w := startWorld(t, 1, false, map[string]string{"console.schema.registry.url": registry.URL})
 	w.createTopic("t", 1, 1, "max.message.bytes=20000000")
 	cases := []struct{ value, want string }{
-		{strings.Repeat("large ", 10<<20/6), "shown cut"},
-		{strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000), "shown cut"},
-		{strings.Repeat(`{"a":`, 100_000), "shown cut"},
+		{strings.Repeat("large ", 10<<20/6), "truncated"},
+		{strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000), "truncated"},
+		{strings.Repeat(`{"a":`, 100_000), "truncated"},
 		{"[" + strings.Repeat("1,", 200_000) + "1]", "200,001 items"},
 		{"\x00\x01\x02\xff", "00 01 02 ff"},
 		{"\x00\x00\x00\x00\x07\x08Oslo", `"city" : "Oslo"`},

@@ -34,10 +34,10 @@ func (v *visit) registry(ctx context.Context) (*subjects.Client, error) {
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}
 	if err != nil {
-		return nil, operate.WrapError("ask for the rights on the cluster", err)
+		return nil, operate.WrapError("ask for the permissions on the cluster", err)
 	}
 	if rights := response.ClusterAuthorizedOperations; rights < 0 || rights&(1<<kmsg.ACLOperationDescribe) == 0 {
-		return nil, fmt.Errorf("the console reads its schema registry with a login of its own, and shows it only to users who may describe the cluster. %w",
+		return nil, fmt.Errorf("the console reads its schema registry with its own credentials, and shows it only to users who may describe the cluster. %w",
 			v.withGrants("describe cluster", nil, kerr.ClusterAuthorizationFailed))
 	}
 	return v.console.configured, nil
@@ -74,9 +74,9 @@ func (v *visit) registryError(err error) error {
 	case answer.Code == subjects.CodeForbidden && isOwn:
 		return kerr.TopicAuthorizationFailed
 	case answer.Status() == http.StatusUnauthorized || answer.Status() == http.StatusForbidden:
-		return fmt.Errorf("the schema registry refuses the login of the console: %s. Check the login that goes with console.schema.registry.url or --registry", answer.Message)
+		return fmt.Errorf("the schema registry refuses the console's credentials: %s. Check the credentials that go with console.schema.registry.url or --registry", answer.Message)
 	case answer.Status() == http.StatusNotFound:
-		return fmt.Errorf("%s. The page Schemas lists the subjects that you may see", strings.TrimSuffix(answer.Message, "."))
+		return fmt.Errorf("%s. The Schemas page lists the subjects that you may see", strings.TrimSuffix(answer.Message, "."))
 	}
 	return answer
 }

@@ -74,7 +74,7 @@ func (v *visit) withGrants(grants string, form url.Values, err error) error {
 		return err
 	}
 	commands, _ := v.grantNames(form).Commands(strings.Split(grants, "; ")...)
-	text := "No ACL allows you this. A super user allows it with '" + strings.Join(commands, "' and '") + "'"
+	text := "No ACL gives you this permission. A super user can grant it with '" + strings.Join(commands, "' and '") + "'"
 	if v.signOn != nil { // no grant helps a token without the claim, and Kafka's error codes cannot say so
 		text += ". " + auth.UnknownGroupsRule
 	}

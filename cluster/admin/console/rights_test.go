@@ -87,5 +87,5 @@ func TestHealthIsNotGoodForAUserWhoCannotSeeIt(t *testing.T) {
 	app.lack(app.want("/", "The health of the cluster is unknown"), "No problems found")
 	app.want("/topics/orders", "in sync", "describe-configs topic orders")
 	w.grant("app", "describe cluster")
-	app.lack(app.want("/", "The notes say what is unknown"), "No problems found")
+	app.lack(app.want("/", "The notices say what is unknown"), "No problems found")
 }

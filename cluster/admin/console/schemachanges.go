@@ -29,8 +29,8 @@ func (c *Console) sharesRegistryLogin() bool { return c.configured != nil && c.o
 // writableRegistry returns the registry only if that checks the user's own permissions.
 func (v *visit) writableRegistry(ctx context.Context) (*subjects.Client, error) {
 	if v.console.sharesRegistryLogin() {
-		return nil, errors.New("this console has one login at its schema registry for all users (console.schema.registry.url), so it only reads there. " +
-			"Use your own login, with 'kraftgo schema register' or 'kraftgo console --registry URL'")
+		return nil, errors.New("this console has one set of credentials for its schema registry for all users (console.schema.registry.url), so it only reads there. " +
+			"Use your own credentials, with 'kraftgo schema register' or 'kraftgo console --registry URL'")
 	}
 	return v.registry(ctx)
 }
@@ -152,7 +152,7 @@ func checkRegistration(ctx context.Context, registry *subjects.Client, subject s
 // the user lacks Write, Alter, or the permission for a reference.
 func (v *visit) registrationError(err error) error {
 	if answer, ok := errors.AsType[*subjects.Error](err); ok && answer.Code == subjects.CodeForbidden && v.console.configured == nil {
-		text := "No ACL allows you this. " + answer.Message + " A super user can add one with 'kraftgo acl grant', or on the page Security."
+		text := "No ACL gives you this permission. " + answer.Message + " A super user can add one with 'kraftgo acl grant', or on the Security page."
 		return errors.New(text)
 	}
 	return v.registryError(err)

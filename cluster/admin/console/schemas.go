@@ -63,7 +63,7 @@ func schemasPage(v *visit) {
 }
 
 func newSubjectTable(empty string) *table {
-	return newTable(empty, "Subject", "~Type", "~#Versions", "~#Latest version", "~#Latest id", "~Level")
+	return newTable(empty, "Subject", "~Type", "~#Versions", "~#Latest version", "~#Latest id", "~Compatibility")
 }
 
 // subjectList reads the names of all subjects, and more only of those that are shown.
@@ -79,7 +79,7 @@ func (v *visit) subjectList(ctx context.Context, registry *subjects.Client, with
 	if v.console.configured != nil {
 		c.Text = "These are the subjects of the registry at " + registry.String() + "."
 	} else if len(names) == 0 {
-		c.Table.Empty += " The subjects TOPIC-key and TOPIC-value need the right read or write on their topic. Serializers register schemas, and so does 'kraftgo schema register'."
+		c.Table.Empty += " The subjects TOPIC-key and TOPIC-value need read or write permission on their topic. Serializers register schemas, and so does 'kraftgo schema register'."
 	}
 	// A row has one cell until it is shown, since there may be 100,000.
 	c.Table.Rows = make([][]cell, len(names))

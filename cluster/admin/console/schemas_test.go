@@ -101,10 +101,10 @@ func TestSchemasOfTheCluster(t *testing.T) {
 		"records": func() { admin.decodeRecords(outsider, first) },
 		"rights": func() {
 			page := reader.see("/subject?name=orders-value", "hasCity")
-			reader.click(page, "common/100%", `"cents"`, "No ACL allows you this")
+			reader.click(page, "common/100%", `"cents"`, "No ACL gives you this permission")
 			reader.lack(reader.see("/schemas", "orders-value"), "common/")
 			outsider.lack(outsider.see("/subject?name=orders-value&version=1", "kraftgo acl grant outsider read topic orders"), "city")
-			outsider.lack(outsider.wantText(outsider.do("/subject/check?name=orders-value", values("type", "Avro", "schema", `"int"`)), http.StatusOK, "No ACL allows"), "Order")
+			outsider.lack(outsider.wantText(outsider.do("/subject/check?name=orders-value", values("type", "Avro", "schema", `"int"`)), http.StatusOK, "No ACL gives"), "Order")
 		},
 	} {
 		t.Run(name, func(sub *testing.T) {
@@ -138,8 +138,8 @@ func (u *user) browseSchemas(first, second subjects.Version) {
 	u.click(byID, "orders-value", "Version 2 the latest")
 	for path, text := range map[string]string{
 		"/schema?id=" + strings.ToUpper(first.GUID): `"name": "city"`, "/schema?id=99999": "not found", "/schema?id=../subjects": "neither an id", "/schema": "Id or GUID",
-		"/subject?name=orders": "The page Schemas lists", "/subject": "which subject?", "/subject?name=orders-value&version=7": "Version 7 not found",
-		"/subject/diff?name=orders-value&new=x": "no whole number",
+		"/subject?name=orders": "The Schemas page lists", "/subject": "which subject?", "/subject?name=orders-value&version=7": "Version 7 not found",
+		"/subject/diff?name=orders-value&new=x": "not a whole number",
 	} {
 		u.see(path, text)
 	}
@@ -159,7 +159,7 @@ func (u *user) listSubjects() {
 	page = u.click(page, "Next", "many-58 JSON Schema 1 3 5000 FULL")
 	u.lack(page, "many-59")
 	u.click(u.click(page, "Show deleted", "many-59 JSON Schema deleted"), "many-59", "deleted; its id stays readable")
-	u.see("/schemas?subjects.sort=-subject", "Level orders-value Avro")
+	u.see("/schemas?subjects.sort=-subject", "Compatibility orders-value Avro")
 }
 
 func (u *user) checkSchemas() {
@@ -167,7 +167,7 @@ func (u *user) checkSchemas() {
 	u = u.newUser(url)
 	u.do("/?token="+<-tokens, nil)
 	const path = "/subject/check?name=orders-value"
-	filled := u.see(path, "Would the subject take").find(`(?s)<textarea[^>]*>\n(.*?)</textarea>`)
+	filled := u.see(path, "Would the subject accept").find(`(?s)<textarea[^>]*>\n(.*?)</textarea>`)
 	check := func(schema, references string, texts ...string) {
 		u.Helper()
 		r := u.wantText(u.do(path, values("type", "Avro", "schema", schema, "references", references)), http.StatusOK, texts...)

@@ -18,7 +18,7 @@ var (
 
 func securityPage(v *visit) {
 	v.show(&page{Section: "Security", Title: "Security", Parts: []*part{
-		{ID: "can", Title: "May this user do that?", IsStatic: true, load: v.accessCheck},
+		{ID: "can", Title: "Check a permission", IsStatic: true, load: v.accessCheck},
 		{ID: "users", Title: "Users", Filter: "users", Actions: []link{{Text: "Add user", URL: changeURL("add-user")}}, load: v.users},
 		{ID: "acls", Title: "ACLs", Filter: "ACLs", Actions: []link{{Text: "Add ACL", URL: changeURL("grant")}}, load: v.acls},
 		{ID: "quotas", Title: "Quotas", Filter: "quotas", Actions: []link{{Text: "Set quota", URL: changeURL("set-quota")}}, load: v.quotas},

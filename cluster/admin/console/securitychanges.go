@@ -24,7 +24,7 @@ func asJSON(value any) string {
 func passwordFields() []field {
 	return []field{
 		{Name: "password", Label: "Password", Kind: "password", Complete: "new-password", Hint: "At least 8 characters. The brokers get only a hash of it."},
-		{Name: "again", Label: "The password again", Kind: "password", Complete: "new-password"},
+		{Name: "again", Label: "Repeat the password", Kind: "password", Complete: "new-password"},
 	}
 }
 
@@ -38,7 +38,7 @@ func changePasswordFields(_ context.Context, v *visit) ([]field, error) {
 
 func (v *visit) checkEncrypted() error {
 	if !isEncrypted(v.r) && !isLocal(v.r) {
-		return errors.New("the password would travel in clear; use 'kraftgo user add' or 'kraftgo user passwd'")
+		return errors.New("the password would be sent unencrypted; use 'kraftgo user add' or 'kraftgo user passwd'")
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func planAddUser(ctx context.Context, v *visit, form url.Values) (*change, error
 func (v *visit) knownUser(ctx context.Context) (operate.User, error) {
 	name := v.param("user")
 	if name == "" {
-		return operate.User{}, errors.New("which user? Choose one on the page Security")
+		return operate.User{}, errors.New("which user? Choose one on the Security page")
 	}
 	known, err := v.cluster.Users(ctx, name)
 	if len(known) == 0 {
@@ -116,7 +116,7 @@ func planPassword(ctx context.Context, v *visit, form url.Values) (*change, erro
 	}
 	c, err := v.passwordChange(u.Name, form, u.Credentials)
 	if err == nil {
-		c.summary, c.button, c.confirm = "Clients that use the old password cannot log in any more.", "Change password", u.Name
+		c.summary, c.button, c.confirm = "Clients that use the old password can no longer authenticate.", "Change password", u.Name
 		c.Done, c.Command = "The password was changed.", v.command("user passwd", []string{u.Name})
 	}
 	return c, err
@@ -143,7 +143,7 @@ func planRemoveUser(ctx context.Context, v *visit, _ url.Values) (*change, error
 		mechanisms = append(mechanisms, c.Mechanism)
 	}
 	return &change{
-		summary: "The user cannot log in any more. Its ACLs and quotas stay.", button: "Remove user", confirm: u.Name, Done: "User " + u.Name + " was removed.", next: "/security",
+		summary: "The user can no longer authenticate. Its ACLs and quotas stay.", button: "Remove user", confirm: u.Name, Done: "User " + u.Name + " was removed.", next: "/security",
 		Command: v.command("user remove", []string{u.Name}), apply: func(ctx context.Context) error { return v.cluster.DeletePassword(ctx, u.Name, mechanisms...) },
 	}, v.checkLockout(ctx, u.Name)
 }
@@ -153,7 +153,7 @@ func grantFields(_ context.Context, v *visit) ([]field, error) {
 		{Name: "who", Label: "User", Value: v.param("who"), Hint: "* stands for every user."},
 		{Name: "what", Label: "Operation", Options: slices.Concat([]string{"produce", "consume", "all"}, operationWords), Hint: "produce and consume stand for all that a producer or consumer of a topic needs."},
 		{Name: "type", Label: "Resource", Options: resourceWords},
-		{Name: "name", Label: "Its name", Example: "orders", Hint: "orders-* stands for all names that begin so, and * for all. The cluster has no name."},
+		{Name: "name", Label: "Resource name", Example: "orders", Hint: "orders-* stands for all names with that prefix, and * for all. The cluster has no name."},
 		{Name: "group", Label: "Group", Hint: "Only for consume: the group to consume as."},
 		{Name: "client", Label: "Client's IP", Example: "any", Hint: "An IP address, or a network such as 10.0.0.0/8."},
 		{Name: "deny", Label: "Deny it, whatever other ACLs allow", Kind: "checkbox"},
@@ -191,7 +191,7 @@ func planGrant(ctx context.Context, v *visit, form url.Values) (*change, error) 
 		apply: func(ctx context.Context) error { return v.cluster.AddACLs(ctx, list...) },
 	}
 	if known, err := v.cluster.Users(ctx, get("who")); err == nil && len(known) == 0 && get("who") != "*" {
-		c.notes = []string{"No user of this name has a password. That is right if it logs in otherwise, or is added later."}
+		c.notes = []string{"No user of this name has a password. That is fine if it authenticates in another way, or is added later."}
 	}
 	c.notes = append(c.notes, warningNotes(syntax.ACLWarnings(v.cluster.ACLSettings(ctx), list...))...)
 	if words.Deny {
@@ -203,7 +203,7 @@ func planGrant(ctx context.Context, v *visit, form url.Values) (*change, error) 
 func planRevoke(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	var a operate.ACL
 	if err := json.Unmarshal([]byte(v.param("acl")), &a); err != nil || a.Principal == "" || a.Name == "" || a.Host == "" || a.Operation == auth.OpAny || syntax.OperationsOn[a.Type] == nil {
-		return nil, errors.New("which ACL? Choose one on the page Security")
+		return nil, errors.New("which ACL? Choose one on the Security page")
 	}
 	name := a.Name
 	if a.Prefix {
@@ -293,7 +293,7 @@ func planRemoveQuota(_ context.Context, v *visit, _ url.Values) (*change, error)
 	var entity operate.QuotaEntity
 	err := json.Unmarshal([]byte(v.param("entity")), &entity)
 	if err != nil || len(entity) == 0 || slices.ContainsFunc(slices.Collect(maps.Keys(entity)), func(key string) bool { return entityFlags[key] == "" }) {
-		return nil, errors.New("which quotas? Choose some on the page Security")
+		return nil, errors.New("which quotas? Choose some on the Security page")
 	}
 	return &change{
 		summary: fmt.Sprintf("All quotas of %s will be removed.", entity), button: "Remove", Done: "The quotas were removed.", next: "/security", Command: v.command("quota remove", nil, flagsOfEntity(entity)...),

@@ -73,7 +73,7 @@ func (v *visit) changedSetting(ctx context.Context) (r operate.Resource, s opera
 
 func settingFields(ctx context.Context, v *visit) ([]field, error) {
 	r, s, err := v.changedSetting(ctx)
-	fields := []field{{Name: "value", Label: s.Name, Hint: "Times and sizes may have units, as in 7d. Without a value, the setting is removed, and the next one in line applies."}}
+	fields := []field{{Name: "value", Label: s.Name, Hint: "Times and sizes may have units, as in 7d. Without a value, the setting is removed, and the next one in order of precedence applies."}}
 	if s.Value != nil {
 		fields[0].Value = *s.Value
 	}

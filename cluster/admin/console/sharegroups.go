@@ -40,7 +40,7 @@ func addShareSummary(c *content, d operate.GroupDescription) {
 			fact{Label: "Waiting", Value: formatCount(r.Waiting), Hint: formatCount(r.Delayed) + " of them for a retry"},
 			fact{Label: "In flight", Value: formatCount(r.InFlight), Hint: "with a member"})
 		if dead.Value = formatCount(r.Dead); r.DeadPending > 0 {
-			dead.Hint, dead.Tone = counted(r.DeadPending, "letter")+" not written yet", "warning"
+			dead.Hint, dead.Tone = counted(r.DeadPending, "dead letter")+" not written yet", "warning"
 		}
 		if r.Lost > 0 {
 			c.Notes = append(c.Notes, "Retention has deleted "+counted(r.Lost, "record")+" before "+plural.Pick(r.Lost, "its", "their")+" delivery or dead letter.")

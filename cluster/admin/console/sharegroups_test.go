@@ -23,7 +23,7 @@ func TestShareGroupsAreShownResetAndDeleted(t *testing.T) {
 	}
 
 	reset := action{kind: "reset", page: page, form: values("to", "start")}
-	review := u.wantText(u.review(u.linkOf(reset), reset), http.StatusOK, "delivered anew", "jobs 0 1 0 reads 1 record again")
+	review := u.wantText(u.review(u.linkOf(reset), reset), http.StatusOK, "redelivered", "jobs 0 1 0 reads 1 record again")
 	u.wantText(u.do("/apply", applyForm(review, hostileShare)), http.StatusOK, "were reset")
 	u.want(page, "Waiting 3 ")
 
@@ -33,7 +33,7 @@ func TestShareGroupsAreShownResetAndDeleted(t *testing.T) {
 	c.PollRecords(w.ctx, 1).Records()[0].Ack(kgo.AckReject)
 	w.check(c.FlushAcks(w.ctx))
 	c.Close()
-	u.want(page, "1 letter not written yet", "cannot finish records in jobs-0")
+	u.want(page, "1 dead letter not written yet", "cannot finish records in jobs-0")
 	u.want("/", "cannot finish records in jobs-0")
 
 	review = u.wantText(u.do(u.linkOf(action{kind: "delete-group", page: page}), nil), http.StatusOK, "share.auto.offset.reset")

@@ -169,7 +169,7 @@ func TestASessionFollowsItsProvider(t *testing.T) {
 	u.signOn()
 	u.want(ordersPage, "first order")
 	provider.Behave(ssotest.Behavior{Lifetime: lifetime})
-	u.want(ordersPage, "alice", "No ACL allows you this")
+	u.want(ordersPage, "alice", "No ACL gives you this permission")
 	provider.Behave(ssotest.Behavior{Refusal: "invalid_grant"})
 	u.want(ordersPage, "Your session has ended")
 }

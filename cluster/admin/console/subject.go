@@ -107,7 +107,7 @@ func (v *visit) subjectSummary(ctx context.Context, registry *subjects.Client, s
 	default:
 		c.Facts[0].Hint = "the latest is " + itoa(latest)
 	}
-	level := fact{Label: "Level", Value: s.Config.Level(), Hint: "set for this subject", Tone: "mono"}
+	level := fact{Label: "Compatibility", Value: s.Config.Level(), Hint: "set for this subject", Tone: "mono"}
 	if level.Value == "" {
 		config, _ := registry.Config(ctx, "") // empty after an error
 		level.Value, level.Hint = cmp.Or(config.Level(), "-"), "that of the registry"
@@ -247,7 +247,7 @@ func checkPage(v *visit) {
 		return registry.Version(ctx, s.Name, latestOf(s).Number)
 	})
 	f := &form{Action: withParams("/subject/check", "name", p.Title), Button: "Check", Fields: schemaFields("The check changes nothing.")}
-	entry := &part{ID: "check", Title: "Would the subject take this as its next version?", IsStatic: true}
+	entry := &part{ID: "check", Title: "Would the subject accept this as its next version?", IsStatic: true}
 	entry.load = with(latest, func(_ context.Context, s subjects.Version) (*content, error) {
 		fillSchemaFields(f.Fields, s.Schema)
 		return &content{Form: f}, nil
@@ -356,7 +356,7 @@ func (v *visit) checkSchema(ctx context.Context, registry *subjects.Client, late
 	case err != nil:
 		return nil, err
 	case !verdict.IsCompatible:
-		c.Error = "No: the level of the subject does not allow this schema."
+		c.Error = "No: the compatibility level of the subject does not allow this schema."
 	default:
 		describeCompatible(ctx, registry, name, s, c)
 		return c, nil
@@ -376,6 +376,6 @@ func describeCompatible(ctx context.Context, registry *subjects.Client, subject 
 	} else if mode, _ := registry.Mode(ctx, subject); mode != "" && mode != "READWRITE" {
 		c.Notes = []string{fmt.Sprintf("Not now: the schema is compatible, but the mode of the subject is %s. 'kraftgo schema mode' changes that.", mode)}
 	} else {
-		c.Good = "Yes: the schema is valid, and the level of the subject allows it."
+		c.Good = "Yes: the schema is valid, and the compatibility level of the subject allows it."
 	}
 }

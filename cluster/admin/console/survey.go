@@ -59,7 +59,7 @@ func (s *searchSurvey) notes() (notes []string) {
 		notes = append(notes, undecoded+": it seems to name a schema that the registry lacks, or that it does not fit.")
 	}
 	if s.fields.NotJSON > 0 {
-		notes = append(notes, `Where has passed over values that are not JSON. "Value contains" searches these too.`)
+		notes = append(notes, `Where has skipped values that are not JSON. "Value contains" searches these too.`)
 	}
 	return append(notes, s.query.filter.Where.Warnings()...)
 }

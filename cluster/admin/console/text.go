@@ -91,7 +91,7 @@ func explain(err error) string {
 	var code *kerr.Error
 	switch {
 	case lacksRight(err) && errors.As(err, &code):
-		return fmt.Sprintf("No ACL allows you this (%s). A super user can add one with 'kraftgo acl grant', or on the page Security.", code.Message)
+		return fmt.Sprintf("No ACL gives you this permission (%s). A super user can add one with 'kraftgo acl grant', or on the Security page.", code.Message)
 	case errors.Is(err, context.DeadlineExceeded):
 		return "The cluster did not answer in time."
 	}

@@ -28,7 +28,7 @@ func createTopicFields(context.Context, *visit) ([]field, error) {
 	return []field{
 		{Name: "name", Label: "Name"},
 		{Name: "partitions", Label: "Partitions", Kind: "number", Example: "the broker's default", Hint: "At most this many members of a group can read at a time. You can add more later, but not remove any."},
-		{Name: "replicas", Label: "Replicas", Kind: "number", Example: "the broker's default"},
+		{Name: "replicas", Label: "Replication factor", Kind: "number", Example: "the broker's default"},
 		{Name: "settings", Label: "Settings", Kind: "textarea", Hint: settingsHint},
 	}, nil
 }
@@ -175,7 +175,7 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 
 func partitionsFields(ctx context.Context, v *visit) ([]field, error) {
 	t, err := v.topic(ctx, v.param("topic"))
-	return []field{{Name: "partitions", Label: "Partitions in all", Kind: "number", Value: itoa(len(t.Partitions) + 1), Hint: "It has " + itoa(len(t.Partitions)) + " now."}}, err
+	return []field{{Name: "partitions", Label: "Total partitions", Kind: "number", Value: itoa(len(t.Partitions) + 1), Hint: "It has " + itoa(len(t.Partitions)) + " now."}}, err
 }
 
 func planPartitions(ctx context.Context, v *visit, form url.Values) (*change, error) {
@@ -199,7 +199,7 @@ func planPartitions(ctx context.Context, v *visit, form url.Values) (*change, er
 
 func replicasFields(ctx context.Context, v *visit) ([]field, error) {
 	t, err := v.topic(ctx, v.param("topic"))
-	return []field{{Name: "replicas", Label: "Replicas of each partition", Kind: "number", Value: itoa(v.cluster.ReplicaCounts(ctx, t)[t.Topic])}}, err
+	return []field{{Name: "replicas", Label: "Replication factor", Kind: "number", Value: itoa(v.cluster.ReplicaCounts(ctx, t)[t.Topic])}}, err
 }
 
 func planReplicas(ctx context.Context, v *visit, form url.Values) (*change, error) {
@@ -237,12 +237,12 @@ func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
 		sum += s.New - s.Start
 	}
 	if sum == 0 {
-		return &change{summary: "No record is before that place."}, err
+		return &change{summary: "No record is before that position."}, err
 	}
 	return &change{
-		summary: counted(sum, "record") + " will be deleted from the topic for good." + v.copyAdvice(ctx, name), preview: t,
+		summary: counted(sum, "record") + " will be permanently deleted from the topic." + v.copyAdvice(ctx, name), preview: t,
 		button: "Delete records", confirm: name, Done: "The topic was trimmed by " + counted(sum, "record") + ".", next: topicURL(name),
-		Command: v.command("topic trim", []string{name}, append(flags, flag("until", word), "--execute")...),
+		Command: v.command("topic trim", []string{name}, append(flags, flag("until", word), "--yes")...),
 		apply:   func(ctx context.Context) error { return v.cluster.Trim(ctx, steps) },
 	}, err
 }

@@ -156,7 +156,7 @@ func (v *visit) newTopicPage(tab string) (p *page, topic string) {
 func topicPage(v *visit) {
 	p, name := v.newTopicPage("Topic")
 	p.Actions = []link{
-		{"Add partitions", changeURL("add-partitions", "topic", name), ""}, {"Change replicas", changeURL("change-replicas", "topic", name), ""},
+		{"Add partitions", changeURL("add-partitions", "topic", name), ""}, {"Change replication factor", changeURL("change-replicas", "topic", name), ""},
 		{"Restore a copy", changeURL("restore", "topic", name), ""},
 		{"Trim", changeURL("trim", "topic", name), "danger"}, {"Delete", changeURL("delete-topic", "topic", name), "danger"},
 	}

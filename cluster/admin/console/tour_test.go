@@ -73,7 +73,7 @@ func TestBrowserOnASecureCluster(t *testing.T) {
 	b := w.openBrowser()
 	b.open("/groups")
 	b.submit("form", values("user", "admin", "password", "wrong"))
-	b.want("The cluster refuses this login")
+	b.want("The cluster refuses these credentials")
 	b.submit("form", values("password", w.password))
 	b.want("There are no groups")
 	if cookies := b.eval("document.cookie"); cookies != "" {
@@ -118,7 +118,7 @@ func TestBrowserOnAnotherCluster(t *testing.T) {
 func (b *browser) tour() {
 	b.fill()
 	b.open("/")
-	b.want("Health", "Records written per second", "Largest lag", "Check of the setup")
+	b.want("Health", "Records written per second", "Largest lag", "Setup check")
 	b.follow("nav a", "Topics")
 	b.want("orders", "single", "121")
 	b.do(chromedp.KeyEvent("/"), chromedp.KeyEvent("\bord")) // chromedp types the slash although the script prevents that
@@ -126,7 +126,7 @@ func (b *browser) tour() {
 	b.follow("td a", "orders")
 	b.want(hostileGroup, "retention.ms", "in sync")
 	b.follow("#groups td a", hostileGroup)
-	b.want(hostileGroup, "Lag in records, since your first look\n34")
+	b.want(hostileGroup, "Lag in records, since your first visit\n34")
 	b.browseRecords()
 	b.join("modern", "orders", kgo.ServerSideBalancer())
 	b.open("/groups")
@@ -134,7 +134,7 @@ func (b *browser) tour() {
 	b.follow("td a", "modern")
 	b.want("client"+hostile, "orders: 0, 1, 2")
 	b.follow("nav a", "Brokers")
-	b.want("controller", "No partition is being moved", "% of ")
+	b.want("controller", "No partition is being reassigned", "% of ")
 	b.follow("nav a", "Mirrors")
 	if len(b.nodes) > 0 {
 		b.want("There are no mirrors", "kraftgo mirror create old --from")
@@ -143,7 +143,7 @@ func (b *browser) tour() {
 	}
 	b.follow("nav a", "Backup")
 	if len(b.nodes) > 0 {
-		b.want("Newest exact point", b.bucket, "There are no marks")
+		b.want("Newest consistent restore point", b.bucket, "There are no marks")
 	} else if _, _, err := b.cluster.BackupTopics(b.ctx, ""); errors.Is(err, operate.ErrNoBackups) {
 		b.want("A backup needs kraftgo")
 	}

@@ -53,7 +53,7 @@ func (v *visit) addTransactionTopics(ctx context.Context, rows [][]cell) {
 func (v *visit) hangingTransactions(ctx context.Context) (*content, error) {
 	found, err := v.cluster.FindHanging(ctx, nil, operate.NoBroker)
 	c := &content{
-		Text:  "A hanging transaction is open in a partition although no coordinator knows it. Consumers with read_committed wait at its start for ever.",
+		Text:  "A hanging transaction is open in a partition although no coordinator knows it. Consumers with read_committed wait at its start forever.",
 		Table: newTable("None was found in the topics that you may see.", "Topic", "#Partition", "#Start offset", "#Producer", "Last record (UTC)", ""),
 	}
 	if n := len(found.Unsearched); n > 0 {
@@ -92,7 +92,7 @@ func planAbortHanging(ctx context.Context, v *visit, _ url.Values) (*change, err
 	at := operate.TopicPartition{Topic: v.param("topic"), Partition: partition}
 	h, err := v.cluster.HangingAt(ctx, at, offset)
 	return &change{
-		summary: fmt.Sprintf("The records of producer %d in %s from offset %d on will be discarded, and consumers with read_committed go on.", h.ProducerID, at, offset),
+		summary: fmt.Sprintf("The records of producer %d in %s from offset %d on will be discarded, and consumers with read_committed continue.", h.ProducerID, at, offset),
 		button:  "Abort", confirm: at.Topic, Done: "The transaction was aborted.", next: "/transactions",
 		Command: v.command("txn abort", nil, flag("topic", at.Topic), flag("partition", itoa(partition)), flag("start-offset", itoa(offset))),
 		apply:   func(ctx context.Context) error { return v.cluster.AbortHanging(ctx, h) },
