@@ -20,11 +20,11 @@ type QuotaKind struct {
 }
 
 var QuotaKinds = []QuotaKind{
-	{"produce", quota.ProduceBytes, "`BYTES` a second that are written, such as 10MB", parseRate, formatRate},
-	{"fetch", quota.FetchBytes, "`BYTES` a second that are read", parseRate, formatRate},
+	{"produce", quota.ProduceBytes, "`BYTES` per second that are written, such as 10MB", parseRate, formatRate},
+	{"fetch", quota.FetchBytes, "`BYTES` per second that are read", parseRate, formatRate},
 	{"requests", quota.RequestPercentage, "share of a broker's time, in `PERCENT` of one processor: 50%", parsePercent, formatPercent},
-	{"topic-changes", quota.ControllerMutation, "`PARTITIONS` a second that are created or deleted", parseCount, FormatCount},
-	{"connections", quota.ConnectionRate, "new `CONNECTIONS` a second, for an address", parseCount, FormatCount},
+	{"topic-changes", quota.ControllerMutation, "`PARTITIONS` per second that are created or deleted", parseCount, FormatCount},
+	{"connections", quota.ConnectionRate, "new `CONNECTIONS` per second, for an address", parseCount, FormatCount},
 }
 
 // CheckQuotaFlag returns an error if brokers do not have this kind of quota for the clients.

@@ -48,7 +48,7 @@ func commandReference() string {
 
 Every command with its flags and an example, generated from the code.
 
-` + "`--help` of a command prints the same" + `. Flags may stand before or behind other words; words behind ` + "`--`" + ` are no flags.
+` + "`--help` of a command prints the same" + `. Flags may come before or after arguments. Arguments after ` + "`--`" + ` are not read as flags.
 
 | exit code | meaning |
 |---|---|
