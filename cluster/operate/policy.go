@@ -44,7 +44,7 @@ func (h *Health) assessPolicy(s *Survey) {
 		if why := s.ProtectiveSettings[id][config.PolicyWarning]; why != "" {
 			h.Notes = append(h.Notes, Problem{Kind: TopicPolicyDoubtful, Severity: Warning, Broker: NoBroker,
 				Text: "the topic policy may not work as intended", Why: escape.Line(why),
-				Next: "'kraftgo config get broker ID' shows the policy and the defaults: see 'kraftgo manual policies'"})
+				Next: "compare the policy with the brokers' defaults and the feature level: see 'kraftgo manual policies'"})
 			return
 		}
 	}
