@@ -150,19 +150,20 @@ func (l *Log) Sync() error {
 
 // syncWork is what one sync has to do, as it was when the sync began.
 type syncWork struct {
-	end          wire.Offset
-	sealed       []*logSegment
-	snapshots    []snapshot
-	active       *logSegment
-	namesChanged bool
-	dirMade      bool // the log's directory exists
-	dirNew       bool // the directory exists, but its name is not durable yet
-	dirty        bool
-	size         int64 // of the active segment
-	bypassed     int64 // walWriter.bypassed
-	appends      int   // groupCommit.appends
-	begun        time.Time
-	added        uint64 // what wal.Client.Added returned when the sync began
+	end           wire.Offset
+	sealed        []*logSegment
+	snapshots     []snapshot
+	active        *logSegment
+	namesChanged  bool
+	dirMade       bool // the log's directory exists
+	dirNew        bool // the directory exists, but its name is not durable yet
+	dirty         bool
+	size          int64     // of the active segment
+	bypassed      int64     // walWriter.bypassed
+	bypassedSince time.Time // walWriter.bypassedSince
+	appends       int       // groupCommit.appends
+	begun         time.Time
+	added         uint64 // what wal.Client.Added returned when the sync began
 }
 
 // syncLocked makes all appended records durable. It syncs in this order: the sealed segments with
@@ -286,7 +287,7 @@ func (y *syncer) takeSyncWorkLocked() (w syncWork, activeFile *segment.File) {
 		namesChanged: y.namesChanged, dirMade: l.mu.dirMade, dirNew: l.mu.dirMade && !y.dirDurable,
 		// Durable and End do not show whether there are unsynced records, because a deletion of
 		// records raises Durable too.
-		dirty: y.dirty, bypassed: l.wal.bypassed, appends: y.commit.appends, begun: time.Now(),
+		dirty: y.dirty, bypassed: l.wal.bypassed, bypassedSince: l.wal.bypassedSince, appends: y.commit.appends, begun: time.Now(),
 	}
 	if w.active != nil {
 		w.size = w.active.Size()
@@ -296,6 +297,7 @@ func (y *syncer) takeSyncWorkLocked() (w syncWork, activeFile *segment.File) {
 	}
 	activeFile = l.mu.writer.AcquireFile()
 	y.unsynced, y.namesChanged = nil, false
+	l.wal.bypassedSince = time.Time{}
 	return w, activeFile
 }
 
@@ -305,7 +307,7 @@ func (w *syncWork) isNeeded() bool { return w.dirty || len(w.sealed) > 0 || w.di
 // finishSyncLocked notes in the log's state which names and records a successful sync has made
 // durable.
 func (y *syncer) finishSyncLocked(w syncWork) {
-	y.log.wal.setBypassedLocked(y.log.wal.bypassed - w.bypassed)
+	y.log.wal.endBypassLocked(w)
 	y.commit.noteSyncLocked(w)
 	if w.dirNew {
 		y.dirDurable = true

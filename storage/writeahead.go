@@ -57,6 +57,8 @@ type walWriter struct {
 	durableByDeletion wire.Offset
 	// bypassed is how many bytes wait for a sync of the log's own file.
 	bypassed int64
+	// bypassedSince is when the oldest of them came that no running sync includes. Zero: there is none.
+	bypassedSince time.Time
 	// writebackEnd is the position in the active segment up to which startWriteback has made
 	// the kernel write.
 	writebackEnd  int64
@@ -85,6 +87,9 @@ func (a *walWriter) addToWALLocked(s *logSegment, position int64, batches []byte
 	if !a.mayAddLocked(start, size) || !a.client.Stage(s.Base, position, batches, end, a.walReports.generation) {
 		a.walEnd = noOffset
 		a.setBypassedLocked(a.bypassed + size)
+		if a.bypassedSince.IsZero() {
+			a.bypassedSince = time.Now()
+		}
 		a.log.syncer.commit.noteAppendLocked(a.bypassed)
 		return
 	}
@@ -112,6 +117,15 @@ func (a *walWriter) setBypassedLocked(bytes int64) {
 		a.client.SetBypassed(bytes)
 	}
 	a.bypassed = bytes
+}
+
+// endBypassLocked is called when a sync has made the bytes durable that waited when it began.
+func (a *walWriter) endBypassLocked(w syncWork) {
+	a.setBypassedLocked(a.bypassed - w.bypassed)
+	// A sync that writes files or names is slower than those between which the choice is made.
+	if a.client != nil && !w.bypassedSince.IsZero() && !w.writesFiles() {
+		a.client.NoteSyncWait(time.Since(w.bypassedSince))
+	}
 }
 
 // Records that go through the write-ahead log stay in the page cache until they are written to
@@ -216,6 +230,7 @@ func (a *walWriter) addFromFileLocked(s *logSegment, position, n int64) bool {
 		return false
 	}
 	a.walEnd = l.End()
+	a.bypassedSince = time.Time{}
 	l.syncer.commit.appends = 0
 	return true
 }

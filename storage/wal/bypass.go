@@ -27,6 +27,9 @@ func (c *Client) ShouldBypass(n int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
+	if l.mu.backlog+n > maxBacklog {
+		l.mu.disk.crowdedAt = now
+	}
 	if isWorthASync(n, own, l.mu.backlog+n, l.mu.disk.backlogLimit(now)) {
 		c.bypassUntil = now.Add(l.mu.disk.bypassTime())
 	} else if now.After(c.bypassUntil) {
@@ -46,6 +49,14 @@ func (c *Client) SetBypassed(n int64) {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
 	c.setBypassedLocked(n)
+}
+
+// NoteSyncWait reports how long bytes that have bypassed the write-ahead log waited for their sync.
+func (c *Client) NoteSyncWait(took time.Duration) {
+	l := c.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.disk = l.mu.disk.afterSync(took, time.Now())
 }
 
 func (c *Client) setBypassedLocked(n int64) {

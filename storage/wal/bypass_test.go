@@ -43,6 +43,34 @@ func TestTheBacklogLimitFollowsTheDisk(t *testing.T) {
 	}
 }
 
+func TestSlowSyncsRaiseTheBacklogLimit(t *testing.T) {
+	disk := measuredDisk(time.Millisecond, 100e6)
+	now := disk.measuredAt
+	for name, c := range map[string]struct {
+		wait        time.Duration
+		syncs       int
+		least, most int64
+	}{
+		"quick syncs":     {2 * time.Millisecond, 100, 295e3, 305e3},
+		"a slow journal":  {7 * time.Millisecond, 100, 590e3, 610e3},
+		"a single stall":  {time.Minute, 1, 295e3, 305e3},
+		"a lasting stall": {time.Minute, 100, maxBacklog, maxBacklog},
+	} {
+		m := disk
+		for range c.syncs {
+			m = m.afterSync(c.wait, now)
+		}
+		if got := m.backlogLimit(now); got < c.least || got > c.most {
+			t.Errorf("%s: the limit is %d, want %d to %d", name, got, c.least, c.most)
+		}
+		// The write-ahead log is in use meanwhile, so its load is still known.
+		m.measuredAt = now.Add(time.Minute)
+		if got, want := m.backlogLimit(m.measuredAt), disk.backlogLimit(now); got != want {
+			t.Errorf("%s: after a minute without syncs the limit is %d, want %d again", name, got, want)
+		}
+	}
+}
+
 func TestOnlyBusyLogsOfABusyDiskBypass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(Options{FS: testFS(t), Dir: "/d", MinFileBytes: 1 << 20})
@@ -67,6 +95,21 @@ func TestOnlyBusyLogsOfABusyDiskBypass(t *testing.T) {
 		<-time.After(time.Second)
 		check("after the bursts", 16<<10, false)
 		check("beside a busy log", 40<<10, true)
+		<-time.After(time.Second)
+		l.mu.disk = measuredDisk(time.Millisecond, 100e6)
+		syncSlowly := func() {
+			for range 100 {
+				other.NoteSyncWait(200 * time.Millisecond)
+			}
+			other.SetBypassed(500 << 10)
+		}
+		syncSlowly()
+		check("beside a log with slow syncs", 40<<10, false)
+		other.SetBypassed(5 << 20)
+		check("behind megabytes", 40<<10, true)
+		<-time.After(100 * time.Millisecond)
+		syncSlowly()
+		check("after syncs that were slow for their megabytes", 40<<10, true)
 		<-time.After(time.Second)
 		other.Close()
 		check("after the busy log was closed", 200<<10, false)

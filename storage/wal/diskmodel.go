@@ -7,12 +7,18 @@ import (
 
 // diskModel says that a write takes a fixed latency, plus the time to transfer the bytes that are in
 // flight. It learns both from the writes of groups, so its rate is what other work leaves of the disk.
+// From the logs that bypass, it learns what their syncs cost.
 // Its methods are pure functions.
 type diskModel struct {
 	latency time.Duration
 	// load is the time to transfer maxBacklog bytes, as a multiple of syncPenalty.
 	load       float64
 	measuredAt time.Time // of load
+	// syncWait is how long logs that bypass have waited for their syncs. It depends on the file system:
+	// ext4 commits its journal for one sync after the other, where XFS overlaps them.
+	syncWait  time.Duration
+	syncedAt  time.Time // when syncWait was measured
+	crowdedAt time.Time // when more than maxBacklog bytes last waited
 }
 
 // unmeasuredDisk is a network disk with bandwidth to spare. Only writes can show that it has none.
@@ -21,9 +27,10 @@ var unmeasuredDisk = diskModel{latency: time.Millisecond, load: 1}
 const (
 	// These bound backlogLimit, so that a wrong measurement does little harm.
 	minBacklog, maxBacklog = 128 << 10, 1 << 20
-	// While logs bypass the write-ahead log, nothing measures the load. So it fades, and a disk that
-	// was slow for a moment is tried again.
-	loadHalfLife = 5 * time.Second
+	maxLoad                = maxBacklog / minBacklog
+	// Nothing measures the load while logs bypass the write-ahead log, or syncWait while they do not.
+	// So both fade, and a way that was slow for a moment is tried again.
+	halfLife = 5 * time.Second
 	// smoothing is about how many writes an estimate needs to follow a change.
 	smoothing = 8
 	// A bypass lasts so many latencies, which is several syncs, and at least minBypassTime.
@@ -49,12 +56,25 @@ func (m diskModel) after(s writeSample) diskModel {
 		m.latency += (min(s.took, 2*m.latency) - m.latency) / smoothing
 	}
 	if s.inFlight > minBacklog/2 {
-		const maxLoad = maxBacklog / minBacklog
 		penalties := float64(s.took-m.latency) / float64(m.syncPenalty())
 		measured := min(max(penalties*maxBacklog/float64(s.inFlight), 1), maxLoad)
 		m.load, m.measuredAt = m.loadAt(s.begun), s.begun
 		m.load += (measured - m.load) / smoothing
 	}
+	return m
+}
+
+// afterSync returns the model that has learned from a sync of a log that bypasses.
+func (m diskModel) afterSync(took time.Duration, now time.Time) diskModel {
+	// Such a sync was slow since the disk had much to transfer, and a second write would only add to that.
+	if m.crowdedAt.After(now.Add(-took)) {
+		took = 0
+	}
+	// One stall must not keep the logs from bypassing for long.
+	took = min(took, maxLoad*m.syncPenalty())
+	m.syncWait = m.syncWaitAt(now)
+	m.syncWait += (took - m.syncWait) / smoothing
+	m.syncedAt = now
 	return m
 }
 
@@ -67,19 +87,29 @@ func (m diskModel) afterIdle(pause time.Duration) diskModel {
 	return m
 }
 
-// syncPenalty returns how much more syncs of segments cost than a write of a group. They wait for the
-// journal of the file system, and for a part of the sync before them. The lower bound stands for their
-// CPU time, which is the same on a fast disk.
+// syncPenalty returns how much more syncs of segments cost than a write of a group, at the least. They
+// wait for the journal of the file system, and for a part of the sync before them. The lower bound stands
+// for their CPU time, which is the same on a fast disk.
 func (m diskModel) syncPenalty() time.Duration { return 3 * max(m.latency, time.Millisecond) }
 
-func (m diskModel) loadAt(now time.Time) float64 {
-	age := max(now.Sub(m.measuredAt), 0)
-	return max(m.load*math.Exp2(-age.Seconds()/loadHalfLife.Seconds()), 1)
+// faded returns the share of a measurement that still counts.
+func faded(measuredAt, now time.Time) float64 {
+	age := max(now.Sub(measuredAt), 0)
+	return math.Exp2(-age.Seconds() / halfLife.Seconds())
 }
 
-// backlogLimit returns how many bytes the disk transfers within syncPenalty. If more wait,
-// syncs of their segments make them durable sooner than the write-ahead log does.
-func (m diskModel) backlogLimit(now time.Time) int64 { return int64(maxBacklog / m.loadAt(now)) }
+func (m diskModel) loadAt(now time.Time) float64 { return max(m.load*faded(m.measuredAt, now), 1) }
+
+func (m diskModel) syncWaitAt(now time.Time) time.Duration {
+	return time.Duration(float64(m.syncWait) * faded(m.syncedAt, now))
+}
+
+// backlogLimit returns how many bytes the disk transfers in the time that syncs of segments take more
+// than a write of a group. If more wait, such syncs make them durable sooner than the write-ahead log does.
+func (m diskModel) backlogLimit(now time.Time) int64 {
+	penalties := max(float64(m.syncWaitAt(now)-m.latency)/float64(m.syncPenalty()), 1)
+	return min(int64(maxBacklog*penalties/m.loadAt(now)), maxBacklog)
+}
 
 // bypassTime returns for how long a log keeps the choice to bypass. Its backlog falls to zero with
 // each sync, so it would otherwise change its way all the time.
