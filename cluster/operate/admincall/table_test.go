@@ -39,6 +39,7 @@ func TestTagsKeepTheirNumbers(t *testing.T) {
 	const want = `AlterPartitionReassignmentsRequest 10000 IsPlanned
 AlterPartitionReassignmentsRequest 10001 Mirror
 AlterPartitionReassignmentsRequest 10002 Backup
+AlterPartitionReassignmentsRequest 10003 IsRepair
 AlterPartitionReassignmentsResponse 10001 Mirror
 AlterPartitionReassignmentsResponse 10002 Backup
 DescribeClusterRequest 10000 WithHistory
