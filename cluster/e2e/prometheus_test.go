@@ -96,8 +96,8 @@ func TestPrometheus(t *testing.T) {
 // checkQuiet checks that no alert fires for the healthy brokers, and that none has flapped since
 // Prometheus started. An alert may have fired once, since a busy machine can really stall a broker.
 func (p *prometheus) checkQuiet(t *testing.T) {
-	eventually(t, "the brokers were scraped 25 times", func() error {
-		return p.checkResult(`count_over_time(up{job="kraftgo"}[1h]) >= 25`)
+	eventually(t, "the brokers were scraped 8 times", func() error {
+		return p.checkResult(`count_over_time(up{job="kraftgo"}[1h]) >= 8`)
 	})
 	p.awaitEvaluations(t, 2)
 	for job, ignored := range map[string][]string{
@@ -118,7 +118,7 @@ func (p *prometheus) checkQuiet(t *testing.T) {
 		for _, name := range p.alertNames {
 			// The value of this series is the time at which the alert last began.
 			query := fmt.Sprintf("changes(ALERTS_FOR_STATE{job=%q,alertname=%q}[1h]) > 0", job, name)
-			// A scrape has only 500 ms here, so on a busy machine a broker can seem down again and again.
+			// A scrape has only 2 s here, so on a busy machine a broker can seem down again and again.
 			if name == "KraftgoBrokerDown" || name == "KraftgoNoController" {
 				query += " unless on (job) min_over_time(up[1h]) == 0"
 			}
@@ -291,12 +291,24 @@ func soundMetrics(t *testing.T, broker *process) string {
 	return metrics
 }
 
+// seriesOfAlerts returns the lines of metrics whose names occur in the alerts. With all series of
+// fifty faulty brokers, Prometheus would need a whole core.
+func seriesOfAlerts(metrics, alerts string) string {
+	var kept strings.Builder
+	for line := range strings.Lines(metrics) {
+		if end := strings.IndexAny(line, "{ "); end > 0 && line[0] != '#' && strings.Contains(alerts, line[:end]) {
+			kept.WriteString(line)
+		}
+	}
+	return kept.String()
+}
+
 // startFaultyBrokers starts an HTTP server for each alert, and one for noFault. The server responds
 // with the metrics of a sound broker, into which the alert's fault was put. The result has the
 // address of each server, by the name of the alert.
 func startFaultyBrokers(t *testing.T, sound *process) map[string]string {
 	t.Helper()
-	metrics := soundMetrics(t, sound)
+	metrics := seriesOfAlerts(soundMetrics(t, sound), printedMetrics(t, "alerts"))
 	texts := map[string]string{noFault: metrics} // "": the broker does not answer
 	for name, fault := range alertFaults {
 		texts[name] = ""
@@ -322,6 +334,16 @@ func startFaultyBrokers(t *testing.T, sound *process) map[string]string {
 	return addresses
 }
 
+// printedMetrics returns what a subcommand of 'kraftgo metrics' prints.
+func printedMetrics(t *testing.T, words ...string) string {
+	t.Helper()
+	stdout, stderr, err := runCommand(t, commandTimeout, "", binary(t), append([]string{"metrics"}, words...)...)
+	if err != nil {
+		t.Fatalf("kraftgo metrics %s: %v, %s", strings.Join(words, " "), err, stderr)
+	}
+	return string(stdout)
+}
+
 // prometheus is a running server of Prometheus.
 type prometheus struct {
 	address    string
@@ -330,26 +352,18 @@ type prometheus struct {
 
 // startPrometheus starts Prometheus with the configuration and the alerts that kraftgo prints.
 // Prometheus also scrapes the faulty brokers, each in a job of its own: kraftgo- and the name of
-// the alert. To save time, it scrapes every 500 ms, and an alert fires as soon as its condition
-// holds.
+// the alert. To save time, it scrapes every 2 s, and an alert fires as soon as its condition
+// holds. The interval is also the timeout of a scrape, and a busy machine misses a shorter one.
 func startPrometheus(t *testing.T, home string, f *testCluster, faulty map[string]string) *prometheus {
 	t.Helper()
 	dir := t.TempDir()
-	printed := func(words ...string) string {
-		t.Helper()
-		stdout, stderr, err := runCommand(t, commandTimeout, "", binary(t), append([]string{"metrics"}, words...)...)
-		if err != nil {
-			t.Fatalf("kraftgo metrics %s: %v, %s", strings.Join(words, " "), err, stderr)
-		}
-		return string(stdout)
-	}
-	alerts := printed("alerts")
+	alerts := printedMetrics(t, "alerts")
 	writeFile(t, filepath.Join(dir, "kraftgo-alerts.yml"), alerts)
-	config := writeFile(t, filepath.Join(dir, "prometheus.yml"), printed("scrape", "-b", f.nodes[0].clientAddr))
+	config := writeFile(t, filepath.Join(dir, "prometheus.yml"), printedMetrics(t, "scrape", "-b", f.nodes[0].clientAddr))
 	if stdout, stderr, err := runCommand(t, commandTimeout, "", filepath.Join(home, "usr/bin/promtool"), "check", "config", config); err != nil {
 		t.Fatalf("promtool refuses what kraftgo prints: %v\n%s%s", err, stdout, stderr)
 	}
-	text := strings.ReplaceAll(printed("scrape", "-b", f.nodes[0].clientAddr), "interval: 15s", "interval: 500ms")
+	text := strings.ReplaceAll(printedMetrics(t, "scrape", "-b", f.nodes[0].clientAddr), "interval: 15s", "interval: 2s")
 	for name, address := range faulty {
 		text += fmt.Sprintf("  - job_name: kraftgo-%s\n    static_configs: [{targets: ['%s']}]\n", name, address)
 	}
@@ -451,16 +465,12 @@ func (p *prometheus) awaitEvaluations(t *testing.T, n int) {
 // dashboardQueries returns the queries of the dashboard, with values for its variables.
 func dashboardQueries(t *testing.T) (queries []string) {
 	t.Helper()
-	stdout, stderr, err := runCommand(t, commandTimeout, "", binary(t), "metrics", "dashboard")
-	if err != nil {
-		t.Fatalf("kraftgo metrics dashboard: %v, %s", err, stderr)
-	}
 	var dashboard struct {
 		Panels []struct {
 			Targets []struct{ Expr string }
 		}
 	}
-	if err := json.Unmarshal(stdout, &dashboard); err != nil {
+	if err := json.Unmarshal([]byte(printedMetrics(t, "dashboard")), &dashboard); err != nil {
 		t.Fatal(err)
 	}
 	for _, panel := range dashboard.Panels {
