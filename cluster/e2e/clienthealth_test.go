@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"os/exec"
@@ -15,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
 )
@@ -65,14 +65,12 @@ func TestClientsShowTheirErrorsAndMetrics(t *testing.T) {
 		}()
 	}
 	pushed := map[string]bool{}
-	var list operate.ClientList
-	defer func() {
-		if t.Failed() {
-			t.Logf("the last list: %+v", list)
+	// Java first compiles its program, which can take half a minute on a busy machine.
+	eventually(t, "the clients have pushed all default metrics", func() error {
+		list, err := operate.NewClient(client).Clients(t.Context(), clientreport.Query{})
+		if err != nil {
+			return err
 		}
-	}()
-	wait.Until(t, "the clients have pushed all default metrics", func() bool {
-		list, _ = operate.NewClient(client).Clients(t.Context(), clientreport.Query{})
 		complete := 0
 		for _, c := range list.Clients {
 			for _, name := range c.MetricNames() {
@@ -85,7 +83,10 @@ func TestClientsShowTheirErrorsAndMetrics(t *testing.T) {
 				complete++
 			}
 		}
-		return complete == 4 && len(pushed) == len(clientreport.DefaultMetrics)
+		if complete != 4 || len(pushed) != len(clientreport.DefaultMetrics) {
+			return fmt.Errorf("%d of 4 clients are complete, the metrics are %v, and the list is %+v", complete, pushed, list)
+		}
+		return nil
 	})
 	response, err := http.Get("http://" + p.adminAddr + "/clients?clients.filter=INVALID_RECORD")
 	if err != nil {
