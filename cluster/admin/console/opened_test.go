@@ -44,11 +44,16 @@ func TestBrowserOpensRowsAndCopiesFromThem(t *testing.T) {
 		b.shortcut(c[1])
 		b.wantCopied(c[2])
 	}
+	const placeOfSwitch = `document.querySelector(".switch").getBoundingClientRect().x`
+	place := b.eval(placeOfSwitch)
 	b.clickOn("[data-take=link]", "")
 	b.wantCopied(w.url + "/topics/t/record?offset=1&partition=0")
 	b.eval("navigator.clipboard.writeText = undefined") // as without TLS
 	b.clickOn("[data-take=all]", "")
 	b.wantCopied(value)
+	if now := b.eval(placeOfSwitch); now != place {
+		t.Errorf("copying has moved the switch from %s to %s, so a click can miss it", place, now)
+	}
 	b.clickOn(".switch label", "Hex")
 	b.want("7b 22 61 20")
 	b.press(kb.ArrowLeft)
