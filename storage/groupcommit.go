@@ -9,6 +9,9 @@ import "time"
 const (
 	// minSlowSync is the time of a sync from which the wait pays. Timers are a millisecond coarse.
 	minSlowSync = 2 * time.Millisecond
+	// A disk is slow if so many syncs in a row were. A fast disk has slow syncs too, while it transfers
+	// the bytes of other logs. There the wait would make the producer and the disk take turns.
+	minSlowSyncs = 8
 	// The wait lasts at most half as long as the last sync, and at most maxCommitDelay.
 	maxCommitDelay = 8 * time.Millisecond
 	// From fullCommitBytes on, a sync mostly transfers bytes, and a wait would leave the disk idle.
@@ -17,11 +20,12 @@ const (
 
 // groupCommit lets more appends share a sync of a log's own file. Log.mu guards its fields.
 type groupCommit struct {
-	appends  int // that wait for a sync
-	expected int // the value of appends when the last sync ended
-	lastTook time.Duration
-	lastEnd  time.Time
-	complete chan struct{} // closed when the wait can end; nil: no sync waits
+	appends   int // that wait for a sync
+	expected  int // the value of appends when the last sync ended
+	slowSyncs int // in a row, up to minSlowSyncs
+	lastTook  time.Duration
+	lastEnd   time.Time
+	complete  chan struct{} // closed when the wait can end; nil: no sync waits
 }
 
 func (g *groupCommit) isCompleteLocked(bytes int64) bool {
@@ -43,6 +47,11 @@ func (g *groupCommit) noteSyncLocked(w syncWork) {
 	g.appends -= w.appends
 	g.lastEnd = time.Now()
 	g.lastTook = g.lastEnd.Sub(w.begun)
+	if g.lastTook < minSlowSync {
+		g.slowSyncs = 0
+	} else {
+		g.slowSyncs = min(g.slowSyncs+1, minSlowSyncs)
+	}
 }
 
 // awaitAppends is called before a requested sync, without a lock.
@@ -50,7 +59,7 @@ func (y *syncer) awaitAppends() {
 	l, g := y.log, &y.commit
 	l.mu.Lock()
 	// After a pause, the last sync says nothing about what is to come.
-	if l.wal.bypassed == 0 || g.lastTook < minSlowSync || g.isCompleteLocked(l.wal.bypassed) || time.Since(g.lastEnd) > g.lastTook {
+	if l.wal.bypassed == 0 || g.slowSyncs < minSlowSyncs || g.isCompleteLocked(l.wal.bypassed) || time.Since(g.lastEnd) > g.lastTook {
 		l.mu.Unlock()
 		return
 	}

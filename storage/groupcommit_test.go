@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,4 +45,44 @@ func TestRequestsInFlightShareASync(t *testing.T) {
 			}
 		})
 	}
+}
+
+// On a fast disk, a slow sync has only queued behind the bytes of other logs.
+func TestOneQuickSyncShowsThatTheDiskIsFast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var syncTime atomic.Int64
+		c := testConfig(vfs.Inject(testFS(t), func(op vfs.Op, _ string) error {
+			if op == vfs.OpSync {
+				<-time.After(time.Duration(syncTime.Load()))
+			}
+			return nil
+		}), &testKeeper{})
+		c.Schedule = func(*Log) {}
+		l, _, err := Open(c, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Abandon()
+		// delayOf syncs some appends, and returns how long the sync has waited for more.
+		delayOf := func(appends int, took time.Duration) time.Duration {
+			syncTime.Store(int64(took))
+			for range appends {
+				mustAppend(t, l, testBatch{valueBytes: 100})
+			}
+			begun := time.Now()
+			l.RunSync()
+			return time.Since(begun) - took
+		}
+		const slow, quick = 2 * minSlowSync, minSlowSync / 2
+		for range minSlowSyncs {
+			delayOf(5, slow)
+		}
+		if delay := delayOf(1, quick); delay != slow/2 {
+			t.Errorf("after only slow syncs, a lone append waits for %s; want %s", delay, slow/2)
+		}
+		delayOf(5, slow)
+		if delay := delayOf(1, slow); delay != 0 {
+			t.Errorf("after a quick sync and a slow one, a lone append waits for %s; want no wait", delay)
+		}
+	})
 }
