@@ -39,6 +39,9 @@ var silenceDelay = 10 * time.Second
 type trouble struct {
 	reason string
 	since  time.Time // zero: nothing fails
+	// isDamage says that the source has sent a damaged batch. Only a copied one ends that: the batch before
+	// the damage may be verified again and again.
+	isDamage bool
 }
 
 func (t *trouble) note(reason string) {
@@ -77,9 +80,10 @@ type partitionCopy struct {
 	end wire.Offset // of the log
 	// isVerified says that the source's log, in the epoch of the route, is known to continue this one.
 	isVerified bool
-	skipTo     wire.Offset // the source's log start, while that is at or above end; else 0
-	wasEmpty   bool        // the source was seen without any record, so the copy must begin at offset 0
-	skippedAt  time.Time   // when skipDeleted last passed a gap; zero: never
+	skipTo     wire.Offset  // the source's log start, while that is at or above end; else 0
+	unsure     batch.Header // a lone batch behind a gap, without its records; nil: none. See confirmPlace
+	wasEmpty   bool         // the source was seen without any record, so the copy must begin at offset 0
+	skippedAt  time.Time    // when skipDeleted last passed a gap; zero: never
 	trouble    trouble
 	isStopped  bool // trouble is that the logs do not fit
 	isFinal    bool // and that is not checked again until the mirror is resumed
@@ -120,7 +124,7 @@ func newPartitionCopy(p *replica.Partition, epoch wire.LeaderEpoch, sourceID wir
 
 // distrust makes the next fetch verify the end of the log again.
 func (c *partitionCopy) distrust() {
-	c.isVerified, c.skipTo, c.silentSince = false, 0, time.Time{}
+	c.isVerified, c.skipTo, c.unsure, c.silentSince = false, 0, nil, time.Time{}
 	c.end = c.partition.Log().End()
 	c.earlierStable = 0 // the next leader's high watermark may still be below a marker that it has
 	c.version++
@@ -134,6 +138,12 @@ func (c *partitionCopy) fail(reason string) {
 	c.trouble.note(reason)
 	c.puller, c.retryAt = nil, time.Now().Add(c.trouble.pause())
 	c.distrust()
+}
+
+// failForDamage is fail for a batch that the source may still repair.
+func (c *partitionCopy) failForDamage(reason string) {
+	c.fail(reason)
+	c.trouble.isDamage = true
 }
 
 // stop is fail for logs that do not fit. A broker with outdated metadata can make it seem so. Therefore the
@@ -151,6 +161,9 @@ func (c *partitionCopy) stop(isFinal bool, format string, args ...any) {
 
 // fetchOffset returns the offset of the next fetch.
 func (c *partitionCopy) fetchOffset() wire.Offset {
+	if c.unsure != nil {
+		return c.unsure.LastOffset()
+	}
 	if c.skipTo > 0 {
 		return c.skipTo
 	}
@@ -199,7 +212,7 @@ func (c *partitionCopy) handleResponse(a *kmsg.FetchResponseTopicPartition, sent
 		c.stop(true, "%v", err)
 		return 0
 	} else if err != nil {
-		c.fail(err.Error())
+		c.failForDamage(err.Error())
 		return 0
 	}
 	// Kafka notes its high watermark before it reads. A later response has these batches again.
@@ -207,6 +220,9 @@ func (c *partitionCopy) handleResponse(a *kmsg.FetchResponseTopicPartition, sent
 		c.isPastEnd, size = true, size-len(list[len(list)-1])
 	}
 	list, size, isPlaceUnsure := withoutUnsurePlace(list, size, c.fetchOffset())
+	if !c.confirmPlace(list, isPlaceUnsure) {
+		return 0
+	}
 	m := replica.Mirrored{Epoch: c.epoch, End: c.end, Batches: a.RecordBatches[:size]}
 	if c.sourceStart > c.end && len(list) > 0 && list[0].BaseOffset() > c.end { // it has deleted records during the fetch
 		c.isVerified = false
@@ -235,11 +251,32 @@ func (c *partitionCopy) handleResponse(a *kmsg.FetchResponseTopicPartition, sent
 	if !c.isVerified {
 		c.silentSince, c.epochs.last, c.epochs.divergence = time.Time{}, c.route.epoch, ""
 	}
-	c.isVerified, c.skipTo, c.isStopped, c.trouble = true, 0, false, trouble{}
-	if c.noteProgress(sentAt); isPlaceUnsure && len(m.Batches) > 0 {
-		c.distrust()
+	if c.isStopped || !c.trouble.isDamage || len(m.Batches) > 0 || c.end >= c.sourceEnd {
+		c.trouble = trouble{}
 	}
+	c.isVerified, c.skipTo, c.isStopped = true, 0, false
+	c.noteProgress(sentAt)
 	return len(m.Batches)
+}
+
+// confirmPlace reports whether the batches of a response may be used. A batch whose place is unsure is not stored,
+// since a mirror never truncates. The next fetch asks for its last offset instead. If that response begins with
+// the same batch, it stands for the first one.
+func (c *partitionCopy) confirmPlace(list []batch.Header, isUnsure bool) bool {
+	switch {
+	case c.unsure == nil && isUnsure:
+		c.unsure = slices.Clone(list[0][:batch.HeaderSize])
+		return false
+	case c.unsure == nil:
+		return true
+	case len(list) == 0:
+		return false // the response had no room for the batch, or the source is silent
+	case list[0].BaseOffset() != c.unsure.BaseOffset() || list[0].CRC() != c.unsure.CRC():
+		c.failForDamage(fmt.Sprintf("the source has sent two different batches for offset %d; one of them may have damaged offsets", c.unsure.LastOffset()))
+		return false
+	}
+	c.unsure = nil
+	return true
 }
 
 // verify reports whether the batches of a response continue the log. If the log has never had a record, verify

@@ -24,6 +24,7 @@
 // error, the partition fetches its last batch again and compares it (fit.go). A mirror never truncates: if the
 // logs do not fit, the partition stops and says why. Where compaction has removed that batch, the source's leader
 // epoch shows it (divergence.go). A response without records proves nothing: only a later batch shows a gap.
+// No checksum covers offsets, so a batch behind a gap needs a successor or a second fetch (confirmPlace).
 //
 // The source does not say which tombstones it has removed. It keeps each for delete.retention.ms. So a gap in
 // the offsets is harmless if the partition had all of the source's records a short time ago. Before any

@@ -71,6 +71,6 @@ func TestBatchAfterAGapNeedsASuccessor(t *testing.T) {
 		t.Errorf("got %d batches of %d bytes, unsure: %t; want only the first", len(list), size, isUnsure)
 	}
 	if list, _, isUnsure := withoutUnsurePlace([]batch.Header{moved}, len(moved), 11); len(list) != 1 || !isUnsure {
-		t.Errorf("got %d batches, unsure: %t; want the batch, to be verified", len(list), isUnsure)
+		t.Errorf("got %d batches, unsure: %t; want the batch, to be confirmed", len(list), isUnsure)
 	}
 }
