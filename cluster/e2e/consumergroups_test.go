@@ -158,7 +158,8 @@ func (r *groupRun) awaitStable(groupType operate.GroupType, members int) {
 			}
 		}
 		if g.Type != groupType || g.State != "Stable" || len(g.Members) != members || even != members {
-			return fmt.Sprintf("the group is %s and %s, and %d of %d members have their share; want %s, with %d", g.Type, g.State, even, len(g.Members), groupType, members)
+			return fmt.Sprintf("the group is %s and %s, and %d of %d members have their share; want %s, with %d. The members: %+v",
+				g.Type, g.State, even, len(g.Members), groupType, members, g.Members)
 		}
 		return ""
 	})

@@ -15,6 +15,9 @@ import (
 // ConsumerHeartbeat handles a ConsumerGroupHeartbeat request.
 func (c *Coordinator) ConsumerHeartbeat(caller Caller, m *message.ConsumerGroupHeartbeatRequest, reply func(*message.ConsumerGroupHeartbeatResponse)) {
 	client := consumer.Client{ID: caller.ClientID, Host: caller.ClientHost, Connection: caller.Connection, Memory: caller.Memory}
+	// Java 4.4 can hang for good if an assignment arrives again while the application's thread completes it.
+	// It needs no repetition either, since it sends all fields after each failure.
+	client.IsToldOnce = caller.Software == javaSoftware
 	refuseWith := func(r *consumer.Refusal) {
 		release(&client.Memory)
 		a := &message.ConsumerGroupHeartbeatResponse{ErrorCode: r.Code}

@@ -181,6 +181,37 @@ func TestLimitsAndSessionsOfAConsumerGroup(t *testing.T) {
 	})
 }
 
+func TestOnlyJavaGetsNoAssignmentTwiceOnAConnection(t *testing.T) {
+	for software, isRepeated := range map[string]bool{"apache-kafka-java": false, "librdkafka": true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := &testCoordinator{t: t, log: &shardtest.Log{}}
+			r.leadInEpoch1(openStore(t))
+			defer r.c.Close()
+			var epoch int32
+			check := func(step string, connection uint64, isFull, want bool) {
+				q := &message.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: "a", MemberEpoch: epoch, RebalanceTimeoutMs: -1}
+				if isFull {
+					q.RebalanceTimeoutMs, q.SubscribedTopicNames, q.TopicPartitions = 60_000, []string{"t"}, []message.ConsumerGroupHeartbeatRequestTopicPartition{}
+				}
+				answer := make(chan *message.ConsumerGroupHeartbeatResponse, 1)
+				r.c.ConsumerHeartbeat(Caller{Version: 1, Software: software, Connection: connection}, q, func(a *message.ConsumerGroupHeartbeatResponse) { answer <- a })
+				a := <-answer
+				if epoch = a.MemberEpoch; a.ErrorCode != wire.ErrNone || (a.Assignment != nil) != want {
+					t.Errorf("%s, %s: got %+v; want an assignment: %t", software, step, a, want)
+				}
+			}
+			check("the join", 1, true, true)
+			check("the next heartbeat", 1, false, isRepeated)
+			check("one with all fields", 1, true, true)
+			check("one on a new connection", 2, false, true)
+			check("the second there", 2, false, isRepeated)
+			r.beat("b", 0)
+			check("the first after a change", 2, false, true)
+			check("the second after it", 2, false, isRepeated)
+		})
+	}
+}
+
 func TestTheIntervalGrowsWithTheMembersAndWithTheWait(t *testing.T) {
 	for _, c := range []struct {
 		members            int64

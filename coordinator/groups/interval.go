@@ -18,11 +18,14 @@ const (
 	waitingSpeedup = 10
 )
 
+// javaSoftware is the name of Kafka's own client in ApiVersions.
+const javaSoftware = "apache-kafka-java"
+
 // bearsShortIntervals reports whether a library, named as in ApiVersions, takes the heartbeat interval
 // only as a pause. librdkafka also takes it as the time limit of its next heartbeat, after which it
 // drops the connection. Its bindings have names of their own, so this is a list of the others.
 func bearsShortIntervals(software string) bool {
-	return software == "apache-kafka-java" || software == "kgo" || software == "kraftgo"
+	return software == javaSoftware || software == "kgo" || software == "kraftgo"
 }
 
 // fitInterval returns the interval for a client, if the group would like its members to use wanted.

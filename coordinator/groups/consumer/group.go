@@ -93,6 +93,7 @@ type member struct {
 
 	// The rest is not stored.
 	hasReported bool // its last report of its partitions has matched assigned, which has not changed since
+	wasTold     bool // a client with IsToldOnce has got assigned on its present connection
 	memory      classic.Memory
 	// regexMemory covers a regular expression that came in another heartbeat than the names.
 	regexMemory classic.Memory

@@ -16,6 +16,8 @@ type Client struct {
 	ID, Host string
 	// Connection is higher for a connection that was opened later.
 	Connection uint64
+	// IsToldOnce says that the client gets an assignment only once on each connection, unless it sends all fields.
+	IsToldOnce bool
 	// Memory is reserved for the member. The group sets it to nil if it keeps it. It may be nil.
 	Memory classic.Memory
 }
@@ -73,12 +75,13 @@ func (g *Group) Heartbeat(s *Step, c *Client, q *message.ConsumerGroupHeartbeatR
 	// Any response may be lost, and not every client sends all fields afterwards. So the assignment is
 	// in each response until the member has reported it.
 	if !maps.EqualFunc(before, m.assigned, func(_, _ int32) bool { return true }) {
-		m.hasReported = false
+		m.hasReported, m.wasTold = false, false
 	} else if owned != nil {
 		m.hasReported = m.assigned.isExactly(owned)
 	}
 	isFull := q.RebalanceTimeoutMs != -1 && (q.SubscribedTopicNames != nil || q.SubscribedTopicRegex != nil) && q.TopicPartitions != nil
-	if q.MemberEpoch == 0 || isFull || !m.hasReported {
+	if q.MemberEpoch == 0 || isFull || !m.hasReported && !m.wasTold {
+		m.wasTold = c.IsToldOnce
 		a.Assignment = &message.ConsumerGroupHeartbeatResponseAssignment{TopicPartitions: []message.ConsumerGroupHeartbeatResponseTopicPartitions{}}
 		for topic, numbers := range byTopic(m.assigned.sorted()) {
 			a.Assignment.TopicPartitions = append(a.Assignment.TopicPartitions, message.ConsumerGroupHeartbeatResponseTopicPartitions{TopicID: topic, Partitions: numbers})
@@ -186,6 +189,7 @@ func (m *member) checkConnection(connection uint64) *Refusal {
 		m.doubted = connection
 		return refuse(wire.ErrCoordinatorLoadInProgress, "Member %s has sent a heartbeat on a newer connection. Send this one again.", m.id)
 	}
+	m.wasTold = m.wasTold && connection == m.connection
 	m.connection, m.doubted = connection, 0
 	return nil
 }
