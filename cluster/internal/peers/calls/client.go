@@ -56,7 +56,8 @@ type Client struct {
 	opts  ClientOptions
 	local *Server // serves the calls that this broker makes to itself
 
-	trusted sync.Map // by directory id, the nonce of the last process that has passed checkAuthority
+	trusted     sync.Map // by directory id, the nonce of the last process that has passed checkAuthority
+	unconfirmed sync.Map // the same for the last process that has not
 
 	mu             sync.Mutex
 	connections    map[connectionKey]*rpc.Client
