@@ -81,6 +81,7 @@ func TestLeftAlone(t *testing.T) {
 
 	for _, fault := range faults {
 		c.suffer(fault, min(2*percent, 2*time.Minute), load)
+		c.awaitBucketReplication()
 		c.staysWell(2 * percent)
 	}
 	c.staysWell(time.Until(c.begin.Add(88 * percent)))

@@ -60,12 +60,17 @@ func startNumberedWriter(t *testing.T, to clientConfig, topic string, interval t
 		})
 	}
 	writing.Go(func() {
-		tick := time.Tick(interval)
+		// A ticker would drop ticks on a busy machine, and the rate with them.
+		due := time.Now()
 		for offset := int64(0); ctx.Err() == nil; offset++ {
 			for partition := range int32(numberedPartitions) {
 				send(partition, offset)
 			}
-			<-tick
+			due = due.Add(interval)
+			if time.Since(due) > time.Second {
+				due = time.Now() // an outage is not made up for
+			}
+			time.Sleep(time.Until(due))
 		}
 	})
 	return w
