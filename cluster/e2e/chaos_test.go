@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
 	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
@@ -445,7 +446,23 @@ func (a *testbed) disturb(all chaos.Faults, seconds int, afterFault func(n int))
 		names = strings.Split(s, ",")
 	}
 	schedule := chaos.AtRandom(a.random, names, len(a.nodes), 500*time.Millisecond)
-	return chaos.Run(a.t, chaos.Plan{Faults: all, Schedule: schedule, Duration: time.Duration(seconds) * time.Second, AfterRound: afterFault})
+	counts := chaos.Run(a.t, chaos.Plan{Faults: all, Schedule: schedule, Duration: time.Duration(seconds) * time.Second, AfterRound: afterFault})
+	a.endDemotions()
+	return counts
+}
+
+// endDemotions lets slow brokers rejoin the ISR. After several relapses, they would wait for minutes.
+func (a *testbed) endDemotions() {
+	client := newMirrorClient(a.t, a.admin)
+	health, err := operate.NewClient(client).Health(a.t.Context())
+	a.t.Logf("the health after the last fault: %+v (%v)", health, err)
+	eventually(a.t, "demotions are turned off", func() error {
+		answers, err := kadm.NewClient(client).AlterBrokerConfigs(a.t.Context(), []kadm.AlterConfig{{Name: "cluster.slow.aside.enable", Value: new("false")}})
+		if err != nil {
+			return err
+		}
+		return answers[0].Err
+	})
 }
 
 // Random faults occur one after the other, with pauses, while records are written. No acknowledged
