@@ -106,10 +106,10 @@ func drainMachine(t *testing.T, l *lab) {
 	l.must(t, "kubectl wait --for create pod/events-2; kubectl wait --for condition=Ready --timeout 5m pod/events-{1,2}")
 }
 
-// releasedManifest is the commit of the last release.
+// releasedManifest is the commit of release 0.3, the last whose manifest has another preStop command.
 const releasedManifest = "e38bbaaf"
 
-// A cluster that the manifest and the image of the last release have made takes today's, and can
+// A cluster that the manifest and the image of that release have made takes today's, and can
 // then shrink and grow on its old volumes.
 func TestLabManifestUpgradesTheLastRelease(t *testing.T) {
 	old := buildRelease(t, releasedManifest, "container")
