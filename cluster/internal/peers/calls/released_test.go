@@ -56,11 +56,14 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 	one := []wire.BrokerID{1}
 	lost := &metadata.PartitionRecord{Topic: partition.Topic, Replicas: one, ISR: one, Leader: 1, LeaderEpoch: 8, LossEpoch: 7, AwaitsTier: true}
 	losing := &metadata.PartitionChange{Topic: partition.Topic, ISR: one, Leader: 1, MayLoseRecords: true, TierWait: metadata.TierWaitEnds}
+	transferring := &metadata.PartitionRecord{Topic: partition.Topic, Replicas: []wire.BrokerID{2, 1}, ISR: one, Leader: 1, Transfer: metadata.TransferTo(2)}
+	transfer := &metadata.PartitionChange{Topic: partition.Topic, ISR: one, Leader: 1, Transfer: metadata.TransferTo(2)}
 	decodeRecord := func(b []byte) (any, error) { return metadata.ReadRecord(new(wire.NewReader(b))) }
 	released := golden.Read(t, "testdata/8dde799b/binary.golden")
 	maps.Copy(released, golden.Read(t, "testdata/e38bbaaf/binary.golden")) // those that level 3 has added
 	maps.Copy(released, golden.Read(t, "testdata/7bf3ce27/binary.golden")) // and level 4
 	maps.Copy(released, golden.Read(t, "testdata/85f1d47a/binary.golden")) // and level 5
+	maps.Copy(released, golden.Read(t, "testdata/b26fbecf/binary.golden")) // and level 6
 	for _, m := range []struct {
 		name    string
 		written []byte
@@ -76,6 +79,8 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 		{"relay request with unknown groups", withUnknownGroups.encode(), withUnknownGroups, func(b []byte) (any, error) { return decodeRelay(b) }},
 		{"partition after a loss", metadata.AppendRecord(nil, lost), lost, decodeRecord},
 		{"partition change with a loss", metadata.AppendRecord(nil, losing), losing, decodeRecord},
+		{"partition in a transfer", metadata.AppendRecord(nil, transferring), transferring, decodeRecord},
+		{"partition change with a transfer", metadata.AppendRecord(nil, transfer), transfer, decodeRecord},
 		{"unread request", encodeOffsets(offsets), offsets, func(b []byte) (any, error) { return decodeOffsets(b) }},
 		{"unread response", encodeUnread(unread), unread, func(b []byte) (any, error) { return appendUnread(nil, b, 1) }},
 		{"fetch metadata response", commands.AppendTo(nil), commands, func(b []byte) (any, error) { return feed.DecodeFetchResponse(b) }},
