@@ -22,10 +22,11 @@ const (
 	releaseOfLevel3 = "e38bbaaf"
 	releaseOfLevel4 = "7bf3ce27"
 	releaseOfLevel5 = "85f1d47a"
+	releaseOfLevel6 = "b26fbecf"
 )
 
 var (
-	releases    = []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3, releaseOfLevel4, releaseOfLevel5}
+	releases    = []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3, releaseOfLevel4, releaseOfLevel5, releaseOfLevel6}
 	lastRelease = releases[len(releases)-1]
 )
 

@@ -18,12 +18,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/clouddisk"
 )
 
 func main() {
 	binary := flag.String("binary", "", "the released kraftgo")
 	out := flag.String("out", "", "the folder for the archives")
-	kind := flag.String("kind", "", "secure, sites, bucket or faults: write KIND-clean.tar.gz and KIND-killed.tar.gz, as KIND.go describes")
+	kind := flag.String("kind", "", "secure, sites, bucket, faults or transfer: write KIND-clean.tar.gz and KIND-killed.tar.gz, as KIND.go describes")
 	flag.Parse()
 	if err := makeAll(*binary, *out, *kind); err != nil {
 		fmt.Fprintln(os.Stderr, "make:", err)
@@ -65,8 +67,20 @@ func makeAll(binary, out, kind string) error {
 			folders = []string{"first", "second", "small/third", "bucket", "key"}
 			defer syscall.Unmount(filepath.Join(dir, "small"), 0)
 			err = storeSites(binary, dir, (*sites).storeWithFaults, stopSignal)
+		case "transfer":
+			if stopSignal == syscall.SIGTERM {
+				continue // a node that shuts down ends its transfers
+			}
+			disk, diskErr := clouddisk.New(clouddisk.Config{Speed: clouddisk.GP3, FileSystem: "ext4"})
+			if diskErr != nil {
+				return diskErr
+			}
+			defer disk.Close()
+			dir = disk.Dir
+			folders = []string{"first", "second"}
+			err = errors.Join(disk.Throttle(), storeSites(binary, dir, (*sites).storeWithTransfer, stopSignal))
 		default:
-			return fmt.Errorf("-kind is %q, want secure, sites, bucket or faults", kind)
+			return fmt.Errorf("-kind is %q, want secure, sites, bucket, faults or transfer", kind)
 		}
 		if kind != "" {
 			name = kind + "-" + name
