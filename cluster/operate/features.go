@@ -192,6 +192,9 @@ var beginsAtLevel = map[int16][]string{
 		"tiering by default that Terraform and similar tools do not see as an override",
 		"topic policies",
 	},
+	7: {
+		"a feature level that release 0.6 does not support, so that no node can go back to it",
+	},
 }
 
 // TurnsOn returns what begins with the finalize, in phrases for an operator.
