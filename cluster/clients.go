@@ -155,7 +155,7 @@ func (c *clients) listenForClients(bound *sockets.Sockets, security *protection.
 			socket = l.StopResetting()
 		}
 		c.listeners = append(c.listeners, listen.Serve(socket, c.handlers, security.OfEndpoint(i).WithProtection(listen.Options{
-			Name: name, Limits: &c.requests, Budget: shared, Log: log, Route: port.routeOf(bound.Endpoints[i]),
+			Name: name, Limits: &c.requests, Budget: shared, Log: log, Route: port.routeOf(bound.Endpoints[i]), MayOverlap: api.MayOverlap,
 			Limiter: c.limits, ObserveConnection: metrics.ConnectionObserver(name), Observer: metrics.RequestObserver(),
 		})))
 	}

@@ -137,6 +137,8 @@ type handler struct {
 	serve      func(b *Broker, r *listen.Request, m message.Request)
 	// hasLongResponse is set if a short request can have a response of megabytes in memory.
 	hasLongResponse bool
+	// mayOverlap lets a request begin while earlier ones of its connection and key await their responses.
+	mayOverlap bool
 
 	needs []need // the permissions that the handler checks, each for all of its requests or for some
 	// clusterOperation is the operation on the cluster that every request needs. Handle refuses a
@@ -290,6 +292,19 @@ func (b *Broker) askController(r *listen.Request, request message.Request, versi
 func longResponse(h *handler) *handler {
 	h.hasLongResponse = true
 	return h
+}
+
+// overlapping marks a handler whose requests do not wait for earlier ones with the same key. Such
+// requests must take effect in their order, and a response must not show an older state than the one
+// before it. A comment at the handler says why that holds, and what the overlap gains.
+func overlapping(h *handler) *handler {
+	h.mayOverlap = true
+	return h
+}
+
+// MayOverlap is the value for [listen.Options.MayOverlap].
+func MayOverlap(key wire.APIKey) bool {
+	return key >= 0 && int(key) < len(handlerByKey) && handlerByKey[key] != nil && handlerByKey[key].mayOverlap
 }
 
 // servedByController marks a handler whose requests the controller serves.

@@ -122,7 +122,7 @@ func (b *testBroker) serve() {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	l := listen.Serve(socket, b.Broker, listen.Options{Observer: b.Metrics.RequestObserver()})
+	l := listen.Serve(socket, b.Broker, listen.Options{Observer: b.Metrics.RequestObserver(), MayOverlap: MayOverlap})
 	b.client, err = net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		b.t.Fatal(err)

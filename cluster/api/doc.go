@@ -9,7 +9,8 @@
 // The goroutines that read the connections call [Broker.Handle], many of them at the same time.
 // Before a handler waits for another broker, a change of the metadata or a sync of a file, it calls
 // [listen.Request.BeginWait]. A handler may also return before the request is completed. Then
-// another goroutine completes the request.
+// another goroutine completes the request. The next request of its connection waits for that, unless
+// the table marks the handler as overlapping.
 //
 // # Authorisation
 //

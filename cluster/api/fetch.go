@@ -54,9 +54,6 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 			return
 		}
 	}
-	// The previous fetch of this connection may still be using the same session. Awaiting the turn
-	// also means that at most one fetch of a connection waits for records.
-	r.AwaitTurn()
 	if f.version < firstVersionOfFormat2 {
 		r.AwaitMemory() // the converted records are in memory
 	}

@@ -42,6 +42,7 @@ var produceHandler = handleAsync(message.KeyProduce, func(b *Broker, r *listen.R
 	}
 	p.refusals = make([]*batch.Refusal, n)
 	p.partitions = make([]*replica.Partition, n)
+	p.logStarts = make([]wire.Offset, n)
 	if len(r.Body) >= longAppendBytes {
 		r.BeginLongWork()
 	}
@@ -68,6 +69,10 @@ var produceHandler = handleAsync(message.KeyProduce, func(b *Broker, r *listen.R
 				wait.Refuse(i, topicCodes[t])
 			} else {
 				p.append(wait, i, acks, now, topic, &topic.Partitions[q])
+			}
+			// A later request may be completed first. Its response must not have a lower start than this one.
+			if partition := p.partitions[i]; partition != nil {
+				p.logStarts[i] = partition.Log().Start()
 			}
 			i++
 		}
@@ -109,6 +114,7 @@ type produce struct {
 	message     *message.ProduceRequest
 	refusals    []*batch.Refusal     // for each partition of the request, in its order; nil: its batch is valid
 	partitions  []*replica.Partition // in the same order; nil: no replica here, or refused before the look-up
+	logStarts   []wire.Offset        // in the same order: the log start offsets after the appends
 	verified    []verification       // in the same order; nil: the coordinator of the transaction was not asked
 	maybeFenced bool                 // the controller may have fenced this broker; only set if acks is not all
 	// errorsLeft is how many more invalid records the response may list. Without this limit it
@@ -330,7 +336,7 @@ func (p *produce) fillPartition(a *message.ProduceResponsePartition, i int, o *r
 		}
 		return
 	}
-	a.BaseOffset, a.LogStartOffset = o.Appended.First, p.partitions[i].Log().Start()
+	a.BaseOffset, a.LogStartOffset = o.Appended.First, p.logStarts[i]
 	// For a duplicate batch, Kafka returns the timestamp that it stored, whatever the topic's
 	// timestamp type is.
 	if p.partitions[i].Settings().LogAppendTime || o.Appended.Duplicate {
@@ -350,7 +356,7 @@ func (p *produce) logStartOfRefusal(i int, code wire.ErrorCode) wire.Offset {
 	if p.partitions[i] == nil {
 		return -1
 	}
-	return p.partitions[i].Log().Start()
+	return p.logStarts[i]
 }
 
 // addLeaderHint puts the leader according to the metadata into the response for a partition

@@ -77,7 +77,6 @@ var shareAcknowledgeHandler = handleAsync(message.KeyShareAcknowledge, func(b *B
 		return
 	}
 	q.IsRenewal = m.IsRenewAck
-	r.AwaitTurn() // the epochs of a session count its requests in their order
 	go func() {
 		response := b.Shares.Serve(q)
 		a := &message.ShareAcknowledgeResponse{ErrorCode: response.Code, AcquisitionLockTimeoutMs: response.LockDuration}
@@ -135,7 +134,6 @@ var shareFetchHandler = handleAsync(message.KeyShareFetch, func(b *Broker, r *li
 	if q.MaxWait = time.Duration(m.MaxWaitMs) * time.Millisecond; r.HoldsBudget() {
 		q.MaxWait = min(q.MaxWait, maxWaitHoldingBudget)
 	}
-	r.AwaitTurn()
 	var isOverQuota bool
 	if q.MaxBytes, isOverQuota = b.limitByQuota(r, min(int(m.MaxBytes), b.settingsIn(b.Controller.Image()).Clients.FetchMaxBytes)); isOverQuota {
 		q.MaxWait = 0

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
+	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -50,7 +51,8 @@ type Conn struct {
 	throttledUntil atomic.Int64 // in unix nanoseconds; see Throttle
 	skipsAcks      atomic.Bool  // the client has sent a request that gets no response
 
-	software software // used by the reader alone
+	software    software    // used by the reader alone
+	previousKey wire.APIKey // of the last request; used by the reader alone
 
 	// State belongs to the handler. Only the reader goroutine may use it.
 	State any
@@ -190,7 +192,7 @@ func (c *Conn) readRequests() error {
 	source := frameSource{conn: c}
 	defer source.releaseStage()
 	for {
-		if err := c.awaitQueueRoom(); err != nil {
+		if err := c.awaitQueueBelow(c.listener.opts.MaxPipelined); err != nil {
 			return err
 		}
 		// A request that left the queue meanwhile may have throttled the connection.
@@ -232,17 +234,6 @@ func (c *Conn) readRequests() error {
 		r.endLocalTime()
 		c.writeAfterHandle()
 	}
-}
-
-// awaitQueueRoom waits until fewer than [Options.MaxPipelined] requests are in work.
-func (c *Conn) awaitQueueRoom() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.awaitLocked(func() bool { return len(c.mu.queue) < c.listener.opts.MaxPipelined })
-	if c.mu.isClosing || c.isClosedLocked() {
-		return net.ErrClosed
-	}
-	return nil
 }
 
 // Throttle keeps the reader from reading further requests of the connection until the given time.
@@ -293,16 +284,6 @@ func (c *Conn) setReaderThrottled(is bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.isReaderThrottled = is
-}
-
-// awaitLocked blocks the reader until isEnough returns true, or the connection is closed. It calls
-// isEnough again each time the queue has shrunk.
-func (c *Conn) awaitLocked(isEnough func() bool) {
-	for !isEnough() && !c.isClosedLocked() {
-		c.mu.isReaderBlocked = true
-		c.mu.queueShrunk.Wait()
-		c.mu.isReaderBlocked = false
-	}
 }
 
 // isAbandoned reports whether the client has hung up while the reader waits for responses, or for

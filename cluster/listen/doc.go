@@ -4,6 +4,9 @@
 //	socket -> reader (one goroutine) -> Handler.Handle -- Request.Reply, in any order, any goroutine
 //	socket <- writer <- queue of requests <-------------- responses, in the order of the requests
 //
+// As in Kafka, a request is handled only when all earlier ones of its connection are answered. The
+// exception is a run of requests with one key that [Options.MayOverlap] allows, such as Produce.
+//
 // Goroutines of four kinds may write responses, one at a time. The reader writes what was answered
 // while it was in Handle. A goroutine that calls Reply later (for example the one that moved a high
 // watermark) writes the response itself if it is small and the socket takes it at once. All other
@@ -18,8 +21,8 @@
 // # Who may call what
 //
 // Handle is called by the connection's reader, which reads no further request until Handle returns.
-// So Handle must return soon. It may only block if the protocol allows that this request delays the
-// next ones of its connection. Every request is completed exactly once, from any goroutine: by a
+// The reader also does not notice meanwhile that the client hangs up. So Handle should return before
+// a long wait, and must do so for a request that others are to overlap. Every request is completed exactly once, from any goroutine: by a
 // method whose name begins with Reply, or by NoReply, HandBack or Abort.
 //
 // # What if

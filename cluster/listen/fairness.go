@@ -70,8 +70,8 @@ func (r *Request) LacksMemory() bool {
 }
 
 // PauseForMemory waits for memoryCheckInterval, or until the connection ends. Handlers call it
-// between two calls of [Request.LacksMemory]. Any goroutine may call it, but only after
-// [Request.AwaitTurn] has returned. It returns false if the connection has ended.
+// between two calls of [Request.LacksMemory]. Any goroutine may call it, unless the request may
+// overlap earlier ones. It returns false if the connection has ended.
 func (r *Request) PauseForMemory() bool {
 	select {
 	case <-time.After(memoryCheckInterval):

@@ -48,11 +48,16 @@ func (f *frame) release() {
 }
 
 // next returns the next frame. io.EOF means that the client closed the connection between two
-// frames.
+// frames. It returns only when it is the turn of that request: see [Conn.awaitTurn].
 func (s *frameSource) next() (frame, error) {
+	hasTurn := false
 	for {
 		have := s.staged()
 		size, ok, err := s.frameSize(have)
+		if ok && !hasTurn {
+			hasTurn = true
+			err = s.conn.awaitTurn(s.key(have))
+		}
 		switch {
 		case err != nil:
 			return frame{}, err
@@ -137,7 +142,15 @@ func (s *frameSource) frameSize(have []byte) (size int, ok bool, err error) {
 
 // isProduce reports whether a frame is a Produce request. The parameter have has its first bytes.
 func (s *frameSource) isProduce(have []byte) bool {
-	return !s.conn.expectsSASLMessage && wire.APIKey(binary.BigEndian.Uint16(have[4:])) == s.conn.listener.opts.ProduceKey
+	return s.key(have) == s.conn.listener.opts.ProduceKey
+}
+
+// key returns the API key of a frame. The parameter have has its first bytes.
+func (s *frameSource) key(have []byte) wire.APIKey {
+	if s.conn.expectsSASLMessage {
+		return noKey
+	}
+	return wire.APIKey(binary.BigEndian.Uint16(have[4:]))
 }
 
 // newFrameError returns an error about a frame. The parameter have has its first bytes.

@@ -42,9 +42,12 @@ func startListener(t *testing.T, o Options, h func(*Request)) *Listener {
 	return serve(t, n, o, h)
 }
 
-// serve serves connections that n accepts, until the test ends.
+// serve serves connections that n accepts, until the test ends. By default, requests with one key overlap.
 func serve(t *testing.T, n net.Listener, o Options, h func(*Request)) *Listener {
 	t.Helper()
+	if o.MayOverlap == nil {
+		o.MayOverlap = func(wire.APIKey) bool { return true }
+	}
 	l := Serve(n, handlerFunc(h), o)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)

@@ -72,29 +72,6 @@ func (r *Request) BeginLongWork() {
 	}
 }
 
-// AwaitTurn blocks until all earlier requests of the connection are answered, or the connection is
-// closed. Kafka handles the requests of a connection one after the other. Here they are handled at
-// the same time, and the handler calls AwaitTurn for a request that depends on the effect of
-// earlier requests.
-func (r *Request) AwaitTurn() {
-	c := r.Conn
-	isFirst := func() bool { return c.mu.queue[0] == r }
-	c.mu.Lock()
-	mayBegin := isFirst()
-	c.mu.Unlock()
-	if mayBegin {
-		return
-	}
-	c.writeAfterHandle()
-	defer r.beginTimes()
-	if r.work != nil { // the work of the request begins after the wait
-		defer func() { r.work.begun = time.Now() }()
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.awaitLocked(isFirst)
-}
-
 // parse sets Header and Body from the frame. It returns a *frameError if the request cannot be
 // decoded in its version.
 func (r *Request) parse() error {

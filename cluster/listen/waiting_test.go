@@ -33,34 +33,6 @@ func TestAClientThatHangsUpWhileItsRequestsWaitIsNoticed(t *testing.T) {
 	}
 }
 
-// AwaitTurn returns when all requests before this one are answered.
-func TestARequestAwaitsItsTurn(t *testing.T) {
-	requests, begun := make(chan *Request, 3), make(chan int32, 3)
-	l := startListener(t, Options{}, func(r *Request) {
-		requests <- r
-		r.AwaitTurn()
-		begun <- r.Header.CorrelationID
-	})
-	c := dial(t, l)
-	var frames []byte
-	for i := range int32(3) {
-		frames = append(frames, heartbeat(i, 1)...)
-	}
-	if _, err := c.Write(frames); err != nil {
-		t.Fatal(err)
-	}
-	for i := range int32(3) {
-		r := <-requests
-		if got := <-begun; got != i || len(begun) > 0 {
-			t.Fatalf("AwaitTurn returned for request %d, want %d; %d others returned too", got, i, len(begun))
-		}
-		r.Reply(&message.HeartbeatResponse{})
-		if id, _, err := readResponse(c); id != i || err != nil {
-			t.Fatalf("response %d: got id %d and error %v, want id %d", i, id, err, i)
-		}
-	}
-}
-
 // BeginLongWork writes the responses of earlier requests. It does not wait for a client that does
 // not read them.
 func TestBeginLongWorkDoesNotWaitForTheClient(t *testing.T) {
