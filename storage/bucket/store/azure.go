@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/runtime"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/streaming"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blob"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/bloberror"
@@ -65,10 +66,19 @@ func (a *azure) explain(err error, verb, name string) error {
 		return fmt.Errorf("the account has no container %s: create it, or correct the address", a.container)
 	case bloberror.HasCode(err, bloberror.BlobArchived):
 		return fmt.Errorf("%s: the object is archived: rehydrate it, and remove the lifecycle rule that archives it", request)
-	case answer.StatusCode == http.StatusForbidden, answer.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("the server refuses to %s (%s): check the credentials, the account's firewall and this machine's clock. An identity needs the role Storage Blob Data Contributor", request, answer.ErrorCode)
+	case isDenial(answer.StatusCode):
+		return fmt.Errorf("the server refuses to %s (%s): check the credentials, the account's firewall and this machine's clock. An identity needs the role Storage Blob Data Contributor", request, describeAnswer(answer))
 	}
-	return fmt.Errorf("%s: the server answers %d %s", request, answer.StatusCode, cmp.Or(answer.ErrorCode, http.StatusText(answer.StatusCode)))
+	return fmt.Errorf("%s: the server answers %d %s", request, answer.StatusCode, describeAnswer(answer))
+}
+
+// describeAnswer returns the code of an error response with Azure's reason.
+func describeAnswer(answer *azcore.ResponseError) string {
+	body, _ := runtime.Payload(answer.RawResponse) // without a body, the code is all that is known
+	// The library's request lacks the shared access signature: see azureTransport.
+	sas, _ := sharedAccessSignature()
+	document, _ := parseErrorDocument(body, append(secretsOf(answer.RawResponse.Request), sas.Get("sig")))
+	return withReason(cmp.Or(answer.ErrorCode, http.StatusText(answer.StatusCode)), document.Message)
 }
 
 // Put implements [Store].

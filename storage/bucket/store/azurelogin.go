@@ -42,11 +42,11 @@ func (l azureLogin) newClient() (*container.Client, error) {
 		}
 		return container.NewClientWithSharedKeyCredential(l.containerURL, credential, options)
 	}
-	if text := variable("AZURE_STORAGE_SAS_TOKEN"); text != "" {
-		sas, err := url.ParseQuery(strings.TrimPrefix(text, "?"))
-		if err != nil || !sas.Has("sig") || strings.Contains(text, "://") {
-			return nil, errors.New("AZURE_STORAGE_SAS_TOKEN is no shared access signature: give the part of its URL after the question mark")
-		}
+	sas, err := sharedAccessSignature()
+	if err != nil {
+		return nil, err
+	}
+	if sas != nil {
 		transport.sas = sas.Encode()
 		return container.NewClientWithNoCredential(l.containerURL, options)
 	}
@@ -55,6 +55,19 @@ func (l azureLogin) newClient() (*container.Client, error) {
 		return nil, fmt.Errorf("the credentials for Azure: %w", err)
 	}
 	return container.NewClient(l.containerURL, azureIdentity{identity}, options)
+}
+
+// sharedAccessSignature returns the signature in the environment, or nil.
+func sharedAccessSignature() (url.Values, error) {
+	text := variable("AZURE_STORAGE_SAS_TOKEN")
+	if text == "" {
+		return nil, nil
+	}
+	sas, err := url.ParseQuery(strings.TrimPrefix(text, "?"))
+	if err != nil || !sas.Has("sig") || strings.Contains(text, "://") {
+		return nil, errors.New("AZURE_STORAGE_SAS_TOKEN is no shared access signature: give the part of its URL after the question mark")
+	}
+	return sas, nil
 }
 
 // identity needs no discovery of the authority, since only the operator can set AZURE_AUTHORITY_HOST.

@@ -181,3 +181,47 @@ func TestIdentitiesOfAzureAndGoogle(t *testing.T) {
 		}
 	}
 }
+
+func TestADenialHasTheServersReasonAndNoSecret(t *testing.T) {
+	const reason = "the scopes of this token allow no write"
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/token") {
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprintf(w, `{"access_token": %q, "token_type": "Bearer", "expires_in": 3600}`, hidden)
+			return
+		}
+		field, code := "Message", "AccessDenied"
+		switch {
+		case r.Header.Get("x-ms-version") != "":
+			field, code = "AuthenticationErrorDetail", "AuthenticationFailed"
+			w.Header().Set("x-ms-error-code", code)
+		case strings.HasPrefix(r.URL.Path, "/google"):
+			field = "Details"
+		}
+		// The signature is the last word of each kind of authorization.
+		words := strings.FieldsFunc("none "+r.Header.Get("Authorization"), func(r rune) bool { return r == ' ' || r == ':' })
+		signature := strings.TrimPrefix(words[len(words)-1], "Signature=")
+		echo := r.Header.Get("X-Amz-Security-Token") + " " + r.URL.Query().Get("sig")
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprintf(w, "<Error><Code>%s</Code><%s>%s\n(%s) %s %s</%[2]s></Error>", code, field, reason, signature, echo, strings.Repeat("long ", 5000))
+	}))
+	defer server.Close()
+	external := fmt.Sprintf(`GOOGLE_CREDENTIALS={"type": "external_account", "audience": "a", "subject_token_type": "t", "token_url": "%s/token", "credential_source": {"file": %q}}`,
+		server.URL, writeTemporary(t, []byte("subject")))
+	for _, c := range []struct {
+		address, want string
+		variables     []string
+	}{
+		{"s3://backups?region=r&", "([hidden]) [hidden]", []string{"AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=s", "AWS_SESSION_TOKEN=" + hidden}},
+		{"gs://google?", "([hidden])", []string{"GS_ACCESS_KEY_ID=a", "GS_SECRET_ACCESS_KEY=s"}},
+		{"gs://google?", "access scope", []string{external}},
+		{"azure://account/backups?", "([hidden])", []string{"AZURE_STORAGE_KEY=" + hidden}},
+		{"azure://account/backups?", "(none) [hidden]", []string{"AZURE_STORAGE_SAS_TOKEN=sv=1&sig=" + hidden}},
+	} {
+		setCredentials(t, c.variables...)
+		text := fmt.Sprint(mustOpen(t, c.address+"endpoint="+server.URL).Put(t.Context(), "a", []byte("content")))
+		if !strings.Contains(text, reason) || !strings.Contains(text, c.want) || strings.Contains(text, hidden) || strings.Contains(text, "\n") || len(text) > 1000 {
+			t.Errorf("%v: got the error %.2000q, want the reason in one short line without secrets", c, text)
+		}
+	}
+}

@@ -36,7 +36,7 @@ func openGoogle(u *url.URL) (*s3, error) {
 	if err != nil {
 		return nil, err
 	}
-	var transport http.RoundTripper = notFoundCheck{watchedTransport{base}}
+	var transport http.RoundTripper = errorCheck{watchedTransport{base}}
 	id, secret := variable("GS_ACCESS_KEY_ID"), variable("GS_SECRET_ACCESS_KEY")
 	if id == "" || secret == "" { // the library then signs nothing
 		login := googleLogin{client: &http.Client{Transport: base, Timeout: firstStallLimit}, mayAskInstance: query.Get("instance-role") == "true"}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -31,24 +32,35 @@ func loginError(cloud string, err error) error {
 	return fmt.Errorf("the login to %s has failed: %.600s", cloud, strings.Join(words, " "))
 }
 
-// notFoundCheck fails a response with the status 404 that is not from an S3 server, such as that of a proxy
-// without a route. The library would report a missing object.
-type notFoundCheck struct{ next http.RoundTripper }
+// errorCheck prepares error responses for the S3 library, which would drop Google's details and show
+// any other text unchecked. It fails a response with the status 404 that is not from an S3 server,
+// such as that of a proxy without a route. The library would report a missing object.
+type errorCheck struct{ next http.RoundTripper }
 
-func (c notFoundCheck) RoundTrip(request *http.Request) (*http.Response, error) {
+func (c errorCheck) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := c.next.RoundTrip(request)
-	if err != nil || response.StatusCode != http.StatusNotFound {
+	if err != nil || response.StatusCode < http.StatusBadRequest {
 		return response, err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxErrorBytes))
 	if err != nil {
 		return nil, err
 	}
 	// Some servers send no error document, but they name the request.
-	if !bytes.Contains(body, []byte("<Code>")) && response.Header.Get("X-Amz-Request-Id") == "" {
+	isOfStore := bytes.Contains(body, []byte("<Code>")) || response.Header.Get("X-Amz-Request-Id") != ""
+	if response.StatusCode == http.StatusNotFound && !isOfStore {
 		return nil, errors.New("the answer 404 is not that of an object store: check the endpoint, and each proxy before it")
+	}
+	if document, ok := parseErrorDocument(body, secretsOf(request)); ok {
+		body, _ = xml.Marshal(document) // it has only texts
+	} else if isDenial(response.StatusCode) {
+		body = nil // a proxy's page may repeat the request's headers
 	}
 	response.Body = io.NopCloser(bytes.NewReader(body))
 	return response, nil
+}
+
+func isDenial(status int) bool {
+	return status == http.StatusForbidden || status == http.StatusUnauthorized
 }

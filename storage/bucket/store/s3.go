@@ -61,7 +61,7 @@ func openS3(u *url.URL) (*s3, error) {
 		trust: sync.OnceValue(func() error { return keys.source.Trust(transport.TLSClientConfig) }),
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Transport: notFoundCheck{s},
+		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Transport: errorCheck{s},
 		Region: region, BucketLookup: addressings[query.Get("addressing")], MaxRetries: s3Tries,
 	})
 	if err != nil {
@@ -129,10 +129,11 @@ func (s *s3) explain(err error, right, name string) error {
 		return fmt.Errorf("%s: %w", name, ErrNotFound)
 	case answer.Code == minio.NoSuchBucket:
 		return fmt.Errorf("the server has no bucket %s: create it, or correct the address", s.bucket)
-	case s.isGoogle && (answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized):
-		return fmt.Errorf("the server denies %s for %s/%s%s (%s): check the credentials and this machine's clock. They need the role roles/storage.objectUser", right, s.bucket, s.prefix, name, answer.Code)
+	case s.isGoogle && isDenial(answer.StatusCode):
+		return fmt.Errorf("the server denies %s for %s/%s%s (%s): check the credentials and this machine's clock. They need the role roles/storage.objectUser, "+
+			"and on Compute Engine the access scope storage-rw or cloud-platform", right, s.bucket, s.prefix, name, withReason(answer.Code, answer.Message))
 	case answer.Code == minio.InvalidAccessKeyID || answer.Code == minio.SignatureDoesNotMatch:
-		return fmt.Errorf("the server refuses the credentials (%s): check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the region. The endpoint and the region of a profile count only with profile=NAME in the address", answer.Code)
+		return fmt.Errorf("the server refuses the credentials (%s): check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the region. The endpoint and the region of a profile count only with profile=NAME in the address", withReason(answer.Code, answer.Message))
 	case answer.Code == "RequestTimeTooSkewed": // its status is that of a missing right
 		return fmt.Errorf("the server refuses the time of the request (%w): set the clock of the machine that sent it, or that of the server", err)
 	case answer.StatusCode == http.StatusForbidden && s.keys.isAnonymous.Load():
