@@ -14,6 +14,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+
+	"github.com/minio/minio-go/v7/pkg/signer"
 )
 
 // hidden is in each secret of these tests. It is valid base64.
@@ -223,5 +226,30 @@ func TestADenialHasTheServersReasonAndNoSecret(t *testing.T) {
 		if !strings.Contains(text, reason) || !strings.Contains(text, c.want) || strings.Contains(text, hidden) || strings.Contains(text, "\n") || len(text) > 1000 {
 			t.Errorf("%v: got the error %.2000q, want the reason in one short line without secrets", c, text)
 		}
+	}
+}
+
+// The requests end in a function, so no name is resolved and no socket is opened.
+func TestGooglesOtherEndpointsGetRequestsSignedForThem(t *testing.T) {
+	setCredentials(t, "GS_ACCESS_KEY_ID=a", "GS_SECRET_ACCESS_KEY="+hidden)
+	for _, host := range []string{googleHost, "storage-mine.p.googleapis.com", "storage.europe-west3.rep.googleapis.com:8443"} {
+		synctest.Test(t, func(t *testing.T) { // a signature covers the time
+			s := mustOpen(t, "gs://backups/p?endpoint=https://"+host).(*s3)
+			var got string
+			s.transport.next = transportFunc(func(r *http.Request) (*http.Response, error) {
+				got = r.URL.String()
+				asReceived := r.Clone(r.Context())
+				asReceived.Host = host
+				want := signer.SignV4(*asReceived, "a", hidden, "", googleRegion).Header.Get("Authorization")
+				if signature := r.Header.Get("Authorization"); signature != want || r.Host != host {
+					t.Errorf("got the host %s and the signature %q, want %s and %q", r.Host, signature, host, want)
+				}
+				return httptest.NewRecorder().Result(), nil
+			})
+			err := s.Put(t.Context(), "a", []byte("content"))
+			if want := "https://" + host + "/backups/p/a"; got != want || err != nil {
+				t.Errorf("got a request for %q and the error %v, want %q", got, err, want)
+			}
+		})
 	}
 }

@@ -10,14 +10,26 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 	"time"
 
 	"cloud.google.com/go/compute/metadata"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/signer"
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/google"
 )
+
+// googleHost is the only host of Google that the S3 library accepts.
+const googleHost = "storage.googleapis.com"
+
+const googleRegion = "auto"
+
+// isOtherGoogleHost reports whether an endpoint is a private or regional one of Google.
+func isOtherGoogleHost(endpoint *url.URL) bool {
+	return strings.Contains(endpoint.Hostname(), ".googleapis.com") && endpoint.Hostname() != googleHost
+}
 
 // openGoogle opens a bucket of Google Cloud Storage. Its XML API is that of S3, with HMAC keys or a bearer token.
 func openGoogle(u *url.URL) (*s3, error) {
@@ -28,7 +40,7 @@ func openGoogle(u *url.URL) (*s3, error) {
 		return nil, errors.New("the address of the bucket must begin with gs://BUCKET")
 	}
 	query := u.Query()
-	endpoint, err := parseEndpoint(cmp.Or(query.Get("endpoint"), "https://storage.googleapis.com"), "")
+	endpoint, err := parseEndpoint(cmp.Or(query.Get("endpoint"), "https://"+googleHost), "")
 	if err != nil {
 		return nil, err
 	}
@@ -36,21 +48,43 @@ func openGoogle(u *url.URL) (*s3, error) {
 	if err != nil {
 		return nil, err
 	}
-	var transport http.RoundTripper = errorCheck{watchedTransport{base}}
+	s := &s3{bucket: u.Host, prefix: prefixOf(u), transport: watchedTransport{base}, isGoogle: true}
+	var transport http.RoundTripper = errorCheck{&s.transport}
 	id, secret := variable("GS_ACCESS_KEY_ID"), variable("GS_SECRET_ACCESS_KEY")
 	if id == "" || secret == "" { // the library then signs nothing
 		login := googleLogin{client: &http.Client{Transport: base, Timeout: firstStallLimit}, mayAskInstance: query.Get("instance-role") == "true"}
 		// The margin covers a slow upload. The metadata service renews its token some minutes before the end.
 		transport = bearerTransport{transport, oauth2.ReuseTokenSourceWithExpiry(nil, login, 2*time.Minute)}
 	}
-	client, err := minio.NewCore(endpoint.Host, &minio.Options{
+	host := endpoint.Host
+	if isOtherGoogleHost(endpoint) {
+		transport = hostTransport{next: transport, host: host, keyID: id, secret: secret}
+		host = googleHost
+	}
+	client, err := minio.NewCore(host, &minio.Options{
 		Creds: credentials.NewStaticV4(id, secret, ""), Secure: endpoint.Scheme == "https", Transport: transport,
-		Region: "auto", BucketLookup: minio.BucketLookupPath, MaxRetries: s3Tries,
+		Region: googleRegion, BucketLookup: minio.BucketLookupPath, MaxRetries: s3Tries,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the address of the bucket: %w", err)
 	}
-	return &s3{client: *client, bucket: u.Host, prefix: prefixOf(u), isGoogle: true}, nil
+	s.client = *client
+	return s, nil
+}
+
+// hostTransport sends each request to a host that the S3 library refuses.
+type hostTransport struct {
+	next          http.RoundTripper
+	host          string
+	keyID, secret string // "": requests are not signed
+}
+
+func (t hostTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	request = request.Clone(request.Context())
+	request.URL.Host = t.host
+	request.Host = t.host
+	// The library's signature covers the host that it knows.
+	return t.next.RoundTrip(signer.SignV4(*request, t.keyID, t.secret, "", googleRegion))
 }
 
 // bearerTransport adds a token to each request.

@@ -34,7 +34,7 @@ type s3 struct {
 	// trust adds the private authorities to the transport. It runs at the first request, since a node opens
 	// its bucket often, and uses only the first store.
 	trust func() error
-	// isGoogle says that the address begins with gs://. Such a store has no keys, transport and trust.
+	// isGoogle says that the address begins with gs://. Such a store has no keys and trust.
 	isGoogle bool
 }
 
@@ -46,6 +46,9 @@ func openS3(u *url.URL) (*s3, error) {
 	endpoint, region, err := serverOf(query)
 	if err != nil {
 		return nil, err
+	}
+	if isOtherGoogleHost(endpoint) {
+		return nil, errors.New("the endpoint of the bucket is a private or regional one of Google: begin the address with gs://, and give the keys in GS_ACCESS_KEY_ID and GS_SECRET_ACCESS_KEY")
 	}
 	encryption, err := encryptionOf(query)
 	if err != nil {

@@ -92,6 +92,7 @@ func TestAddresses(t *testing.T) {
 		"gs://b/p/": "gs://b/p", "gs://b?region=r": `"region"`, "gs:/b": "too few slashes", "gs://u:secret@b": "has a login",
 		"azure://acc/c/p/?endpoint=http://h/acc": "azure://acc/c/p?endpoint=http://h/acc", "azure://acc": "ACCOUNT/CONTAINER", "azure://acc.blob.core.windows.net/c": "bare name",
 		"azure://acc/c?sv=1&sig=secret": "has a login", "AccountName=a;AccountKey=secret": "has a login",
+		"s3://b?endpoint=https://storage-mine.p.googleapis.com": "begin the address with gs://",
 		"https://b/p": "want s3://", "s3://u:secret@b/p": "has a login", "s3://h:9000/b": "?endpoint=", "s3://b?endpont=x": `"endpont"`, "s3://b?endpoint=h": "must be https://",
 	} {
 		if _, got, err := Open(address); err == nil && got != want || err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret@")) {
