@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/bucket/store"
 	"github.com/kraftgo/kraftgo/storage/tier"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -53,6 +54,11 @@ func backupStart(n *Node) backup.Start {
 // prepare reads the point that a founder is to restore. It is called before the node writes its identity. A
 // wrong address or key stops only a new node, which has no data to serve.
 func (b *backups) prepare(n *Node) (err error) {
+	for _, setting := range []string{config.BucketURL, config.ReplicationBucketURL} {
+		if err := store.CheckKind(n.config.Settings[setting]); err != nil {
+			n.log.Error("this node will not be able to use its bucket", "setting", setting, "error", err)
+		}
+	}
 	if n.config.Found || n.config.Join {
 		if err := backup.CheckSettings(backupNode(n)); err != nil {
 			return err

@@ -132,6 +132,8 @@ func (s *s3) explain(err error, right, name string) error {
 		return fmt.Errorf("%s: %w", name, ErrNotFound)
 	case answer.Code == minio.NoSuchBucket:
 		return fmt.Errorf("the server has no bucket %s: create it, or correct the address", s.bucket)
+	case answer.StatusCode == http.StatusNotImplemented && isDirectoryBucket(s.bucket):
+		return fmt.Errorf("%s for %s (%v): %w", right, s.bucket, err, ErrDirectoryBucket)
 	case s.isGoogle && isDenial(answer.StatusCode):
 		return fmt.Errorf("the server denies %s for %s/%s%s (%s): check the credentials and this machine's clock. They need the role roles/storage.objectUser, "+
 			"and on Compute Engine the access scope storage-rw or cloud-platform", right, s.bucket, s.prefix, name, withReason(answer.Code, answer.Message))
@@ -146,6 +148,23 @@ func (s *s3) explain(err error, right, name string) error {
 		return fmt.Errorf("the server denies %s for %s/%s%s (%w): give credentials with that right, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", right, s.bucket, s.prefix, name, err)
 	}
 	return fmt.Errorf("%s for %s/%s%s: %w", right, s.bucket, s.prefix, name, err)
+}
+
+// ErrDirectoryBucket is the error for a kind of bucket that refuses Content-MD5, and lists objects in no order.
+var ErrDirectoryBucket = errors.New("the name is that of a directory bucket (S3 Express One Zone), which is not supported, since it refuses every upload: use a general purpose bucket")
+
+// isDirectoryBucket goes by the suffixes that Amazon reserves for such buckets and their access points.
+func isDirectoryBucket(name string) bool {
+	return strings.HasSuffix(name, "--x-s3") || strings.HasSuffix(name, "--xa-s3")
+}
+
+// CheckKind returns an error if an address names a kind of bucket that is not supported. [Open] accepts
+// such an address, since the name may have no meaning on another server than Amazon's.
+func CheckKind(address string) error {
+	if u, err := url.Parse(address); err == nil && u.Scheme == "s3" && isDirectoryBucket(u.Host) {
+		return fmt.Errorf("%s: %w", u.Host, ErrDirectoryBucket)
+	}
+	return nil
 }
 
 // Put implements [Store]. Content-MD5 is the one checksum that Object Lock and all servers accept.

@@ -144,3 +144,17 @@ func TestS3BlamesAWrongClockAndNoRight(t *testing.T) {
 		t.Errorf("got the error %q, want advice about the clock alone", text)
 	}
 }
+
+func TestADirectoryBucketIsNamedAndStillOpens(t *testing.T) {
+	setAWS(t, "")
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotImplemented) }))
+	defer server.Close()
+	for name, want := range map[string]bool{"link--use1-az4--x-s3": true, "point--use1-az4--xa-s3": true, "link-x-s3": false} {
+		address := "s3://" + name + "/p?region=r&endpoint=" + server.URL
+		kindErr := CheckKind(address)
+		putErr := mustOpen(t, address).Put(t.Context(), "a", nil)
+		if errors.Is(kindErr, ErrDirectoryBucket) != want || errors.Is(putErr, ErrDirectoryBucket) != want {
+			t.Errorf("%s: got the errors %v and %v; want that they name a directory bucket: %t", name, kindErr, putErr, want)
+		}
+	}
+}
