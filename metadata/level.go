@@ -173,6 +173,10 @@ const LevelOfBackups int16 = 4
 // records takes them from the bucket, and the controller asks the brokers about their buckets.
 const LevelOfKeptTiers int16 = 5
 
+// LevelOfKeyMarkers is the lowest level at which a new key of the backup gets an object of its own,
+// and is not added to the descriptor.
+const LevelOfKeyMarkers int16 = 7
+
 // LevelOfFencedLosses is the lowest level at which every coordinator, on request, aborts the
 // transactions of partitions that have taken their records from the bucket.
 const LevelOfFencedLosses int16 = 6

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/bucket/store"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
@@ -124,11 +125,18 @@ func (c *controller) keptRows(ctx context.Context, p, newest *bucket.Point) ([]b
 	return rows, err
 }
 
-// ownDescriptor claims a descriptor, which may have named another cluster so far.
+// ownDescriptor claims a descriptor, which may have named another cluster so far. It must replace the
+// object, since that is where owners of every release look before they adopt or recover.
 func (c *controller) ownDescriptor(ctx context.Context, d bucket.Descriptor, last committed) error {
 	if cluster := c.Controller.Image().ClusterID(); d.Cluster != cluster {
+		owner := d.Cluster
 		d.Cluster = cluster
-		if err := c.bucket.PutDescriptor(ctx, d); err != nil {
+		err := c.bucket.PutDescriptor(ctx, d)
+		if errors.Is(err, store.ErrImmutable) {
+			return fmt.Errorf("the take-over is refused, since cluster %s cannot be stopped from writing there: %w. "+
+				"It goes on once that object can be replaced. Otherwise restore without --take-over, and give the nodes another prefix", owner, err)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/bucket/store"
 )
 
 // isAbsent reports whether the bucket has answered, and lacks an object.
@@ -74,7 +76,10 @@ func (c *controller) claimDescriptor(ctx context.Context, last committed) error 
 			}
 			return err
 		}
-		d = bucket.Descriptor{Cluster: cluster, ID: bucket.NewID()}
+		d = bucket.Descriptor{Cluster: cluster, ID: bucket.NewID(), Keys: []string{b.Keys[0].ID}}
+		if err := b.PutDescriptor(ctx, d); err != nil {
+			return err
+		}
 	case err != nil:
 		return err
 	case d.Cluster != cluster && d.ID == last.Bucket:
@@ -83,11 +88,23 @@ func (c *controller) claimDescriptor(ctx context.Context, last committed) error 
 		return fmt.Errorf("%s has the backup of cluster %s, and this is %s: give the nodes a prefix of their own", b.Address, d.Cluster, cluster)
 	}
 	if !slices.Contains(d.Keys, b.Keys[0].ID) {
-		if err := b.PutDescriptor(ctx, d); err != nil {
+		if err := c.recordKey(ctx, d); err != nil {
 			return err
 		}
 		d.Keys = append(d.Keys, b.Keys[0].ID)
 	}
 	c.claimed = d
 	return nil
+}
+
+// recordKey records in the bucket that new objects have another key.
+func (c *controller) recordKey(ctx context.Context, d bucket.Descriptor) error {
+	if c.Controller.Image().Level() >= metadata.LevelOfKeyMarkers {
+		return c.bucket.PutKeyMarker(ctx)
+	}
+	err := c.bucket.PutDescriptor(ctx, d)
+	if errors.Is(err, store.ErrImmutable) {
+		return fmt.Errorf("the new key cannot be recorded: %w. Run 'kraftgo cluster upgrade finalize', after which a rotation replaces no object, or make the old key the first line again", err)
+	}
+	return err
 }

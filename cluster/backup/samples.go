@@ -101,7 +101,8 @@ func (c *controller) check(ctx context.Context, b *bucket.Bucket, id uint64, p *
 
 func (c *controller) readDescriptor(ctx context.Context, b *bucket.Bucket, id uint64) error {
 	d, err := b.Descriptor(ctx)
-	if isDescriptorLost(err) {
+	lacksKeyMarker := err == nil && !slices.Contains(d.Keys, b.Keys[0].ID)
+	if isDescriptorLost(err) || lacksKeyMarker {
 		c.checks.mustClaimAgain.Store(true)
 	}
 	if err == nil && d.ID != id {

@@ -61,12 +61,12 @@ func (b *Bucket) WithKey(id string) (*Bucket, error) {
 	return &Bucket{b.Store, b.Address, append(Keys{key}, b.Keys...), b.TargetBytes, b.retry}, nil
 }
 
-// Descriptor says whose bucket this is. It is the only object that is not encrypted.
+// Descriptor says whose bucket this is. It is not encrypted.
 type Descriptor struct {
 	Format  int      `json:"format"`
 	Cluster string   `json:"cluster"`
 	ID      uint64   `json:"id,string"`
-	Keys    []string `json:"keys"` // the ids of all keys that were ever used
+	Keys    []string `json:"keys"` // ids; [Bucket.Descriptor] adds those of the key file that have a marker
 	Help    string   `json:"help"`
 	// Checksum is the CRC-32 of the text in which it is 0.
 	Checksum uint32 `json:"checksum"`
@@ -106,10 +106,18 @@ func (b *Bucket) readDescriptor(ctx context.Context) (d Descriptor, _ error) {
 		return d, &objectError{descriptorName, crc32.ChecksumIEEE(text), ErrDamaged}
 	case d.Format > format:
 		return d, fmt.Errorf("the backup at %s has format %d, and this kraftgo knows up to %d: use a newer kraftgo", b.Address, d.Format, format)
-	case !slices.ContainsFunc(b.Keys, func(k Key) bool { return slices.Contains(d.Keys, k.ID) }):
-		return d, fmt.Errorf("the key is not one of the backup at %s: its id is %s, and the backup has %s. Give the file with which the backup was made", b.Address, b.Keys[0].ID, strings.Join(d.Keys, ", "))
 	}
-	return d, nil
+	if d.Keys, err = b.withMarkedKeys(ctx, d.Keys); err != nil {
+		return d, err
+	}
+	if slices.ContainsFunc(b.Keys, func(k Key) bool { return slices.Contains(d.Keys, k.ID) }) {
+		return d, nil
+	}
+	if hasKey, err := b.hasKeyOfNewestPoint(ctx); hasKey || err != nil {
+		return d, err
+	}
+	return d, fmt.Errorf("the key is not one of the backup at %s: its id is %s, and the backup has %s, and any below %s. Give the file with which the backup was made",
+		b.Address, b.Keys[0].ID, strings.Join(d.Keys, ", "), keysFolder)
 }
 
 // PutDescriptor writes a descriptor, to which it adds the key for new objects.

@@ -28,7 +28,11 @@ func (b *Bucket) checkSkippable(ctx context.Context, loss error) error {
 	}
 	// Damage can change the id of an object's key, but not into that of another key of the backup.
 	d, err := transfer(ctx, b, func() (Descriptor, error) { return b.readDescriptor(ctx) })
-	if err == nil && slices.Contains(d.Keys, unknown.id) {
+	isUsed := slices.Contains(d.Keys, unknown.id)
+	if err == nil && !isUsed {
+		isUsed, err = transfer(ctx, b, func() (bool, error) { return b.hasKeyMarker(ctx, unknown.id) })
+	}
+	if err == nil && isUsed {
 		return loss
 	}
 	return err

@@ -104,20 +104,24 @@ func (b *Bucket) drawAbsenceLocked() string {
 func (b *Bucket) Put(ctx context.Context, name string, content []byte) error {
 	fault, number, err := b.begin(ctx)
 	content = append([]byte(nil), content...)
-	put := func() { _, _ = b.Ever.Put(ctx, name, content), b.Now.Put(ctx, name, content) }
+	put := func() error {
+		if err := b.Now.Put(ctx, name, content); err != nil {
+			return err
+		}
+		return b.Ever.Put(ctx, name, content)
+	}
 	switch {
 	case err != nil:
 		return err
 	case fault == Absent:
 		return store.ErrNotFound
 	case fault == "completes late":
-		time.AfterFunc(time.Duration(number%10_000)*time.Millisecond, put)
+		time.AfterFunc(time.Duration(number%10_000)*time.Millisecond, func() { _ = put() }) // the caller has its error
 		return errBucket
 	case fault == "fails after success":
 		err = errBucket
 	}
-	put()
-	return err
+	return errors.Join(put(), err)
 }
 
 // Get implements [store.Store].

@@ -66,6 +66,8 @@ func (a *azure) explain(err error, verb, name string) error {
 		return fmt.Errorf("the account has no container %s: create it, or correct the address", a.container)
 	case bloberror.HasCode(err, bloberror.BlobArchived):
 		return fmt.Errorf("%s: the object is archived: rehydrate it, and remove the lifecycle rule that archives it", request)
+	case bloberror.HasCode(err, bloberror.BlobImmutableDueToPolicy, "BlobImmutableDueToLegalHold"):
+		return fmt.Errorf("the server refuses to %s (%s): %w", request, describeAnswer(answer), ErrImmutable)
 	case isDenial(answer.StatusCode):
 		return fmt.Errorf("the server refuses to %s (%s): check the credentials, the account's firewall and this machine's clock. An identity needs the role Storage Blob Data Contributor", request, describeAnswer(answer))
 	}

@@ -253,3 +253,29 @@ func TestGooglesOtherEndpointsGetRequestsSignedForThem(t *testing.T) {
 		})
 	}
 }
+
+func TestTheCloudsNameAnImmutableObject(t *testing.T) {
+	setCredentials(t, "GS_ACCESS_KEY_ID=a", "GS_SECRET_ACCESS_KEY="+hidden, "AZURE_STORAGE_KEY="+hidden)
+	const azure, google = "azure://account/backups", "gs://backups"
+	for _, c := range []struct {
+		address, code string
+		status        int
+		want          bool
+	}{
+		{azure, "BlobImmutableDueToPolicy", 409, true}, {azure, "BlobImmutableDueToLegalHold", 409, true}, {azure, "AuthorizationFailure", 403, false},
+		{google, "RetentionPolicyNotMet", 403, true}, {google, "ObjectUnderActiveHold", 403, true}, {google, "AccessDenied", 403, false},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("x-ms-error-code", c.code)
+			w.WriteHeader(c.status)
+			fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", c.code)
+		}))
+		defer server.Close()
+		s := mustOpen(t, c.address+"?endpoint="+server.URL)
+		for _, err := range []error{s.Put(t.Context(), "a", nil), s.Delete(t.Context(), "a")} {
+			if err == nil || errors.Is(err, ErrImmutable) != c.want {
+				t.Errorf("%v: got the error %v", c, err)
+			}
+		}
+	}
+}

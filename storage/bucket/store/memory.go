@@ -8,12 +8,23 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // Memory is a store in memory, for tests. The zero value is an empty one.
 type Memory struct {
+	// IsWriteOnce makes the store refuse to replace or delete objects.
+	IsWriteOnce atomic.Bool
+
 	mu      sync.Mutex
 	objects map[string][]byte
+}
+
+func (m *Memory) checkMutableLocked(name string) error {
+	if _, exists := m.objects[name]; exists && m.IsWriteOnce.Load() {
+		return fmt.Errorf("%s: %w", name, ErrImmutable)
+	}
+	return nil
 }
 
 // Clone returns a store that has the objects that m has now.
@@ -27,6 +38,9 @@ func (m *Memory) Clone() *Memory {
 func (m *Memory) Put(_ context.Context, name string, content []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if err := m.checkMutableLocked(name); err != nil {
+		return err
+	}
 	if m.objects == nil {
 		m.objects = map[string][]byte{}
 	}
@@ -63,6 +77,9 @@ func (m *Memory) List(_ context.Context, folder, after string) iter.Seq2[string,
 func (m *Memory) Delete(_ context.Context, name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if err := m.checkMutableLocked(name); err != nil {
+		return err
+	}
 	delete(m.objects, name)
 	return nil
 }

@@ -132,6 +132,8 @@ func (s *s3) explain(err error, right, name string) error {
 		return fmt.Errorf("%s: %w", name, ErrNotFound)
 	case answer.Code == minio.NoSuchBucket:
 		return fmt.Errorf("the server has no bucket %s: create it, or correct the address", s.bucket)
+	case answer.Code == "RetentionPolicyNotMet", answer.Code == "ObjectUnderActiveHold": // Google's; Object Lock keeps versions instead
+		return fmt.Errorf("the server denies %s for %s/%s%s (%s): %w", right, s.bucket, s.prefix, name, withReason(answer.Code, answer.Message), ErrImmutable)
 	case answer.StatusCode == http.StatusNotImplemented && isDirectoryBucket(s.bucket):
 		return fmt.Errorf("%s for %s (%v): %w", right, s.bucket, err, ErrDirectoryBucket)
 	case s.isGoogle && isDenial(answer.StatusCode):

@@ -17,20 +17,23 @@ import (
 // ErrNotFound means that the store has answered, and has no such object.
 var ErrNotFound = fs.ErrNotExist
 
+// ErrImmutable means that a write-once store has refused to replace or delete an object.
+var ErrImmutable = errors.New("a retention policy or hold of the bucket protects the object")
+
 // Store keeps objects by name. Names have slashes, and are relative to the store's prefix. Any
 // goroutine may call the methods.
 //
 // Put, Get and Delete need no deadline. They go on for as long as bytes move, and fail with [ErrStalled] otherwise.
 type Store interface {
 	// Put stores an object whole or not at all, durably. After an error, the object may exist, or
-	// appear later.
+	// appear later. A write-once store keeps an existing object, and returns [ErrImmutable].
 	Put(ctx context.Context, name string, content []byte) error
 	// Get appends the first limit bytes of an object to buffer, or all if it has fewer.
 	Get(ctx context.Context, name string, limit int, buffer []byte) ([]byte, error)
 	// List returns the names below a folder that sort after a name, those of each folder in ascending order.
 	// It ends after an error. The folder is "" or ends with a slash.
 	List(ctx context.Context, folder, after string) iter.Seq2[string, error]
-	// Delete removes an object, which need not exist.
+	// Delete removes an object, which need not exist. A write-once store may return [ErrImmutable].
 	Delete(ctx context.Context, name string) error
 }
 

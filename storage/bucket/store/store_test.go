@@ -28,7 +28,9 @@ func list(ctx context.Context, s Store, folder, after string) (names []string, e
 
 // All stores behave alike. KRAFTGO_TEST_STORE adds a server, as in s3://bucket?endpoint=http://127.0.0.1:8333.
 func TestStores(t *testing.T) {
-	stores := map[string]Store{"memory": &Memory{}, "directory": Directory(t.TempDir())}
+	writeOnce := &Memory{}
+	writeOnce.IsWriteOnce.Store(true)
+	stores := map[string]Store{"memory": &Memory{}, "directory": Directory(t.TempDir()), "write-once": writeOnce}
 	if address := os.Getenv("KRAFTGO_TEST_STORE"); address != "" {
 		s, _, err := Open(strings.Replace(address, "?", "/"+rand.Text()+"?", 1))
 		if err != nil {
@@ -54,6 +56,14 @@ func TestStores(t *testing.T) {
 				if got, err := s.Get(ctx, "b/1", limit, []byte(">")); string(got) != want || err != nil {
 					t.Errorf("Get of %d bytes: got %q and the error %v, want %q", limit, got, err, want)
 				}
+			}
+			if s == Store(writeOnce) {
+				putErr, deleteErr := s.Put(ctx, "b/1", nil), s.Delete(ctx, "b/1")
+				got, err := s.Get(ctx, "b/1", 100, nil)
+				if !errors.Is(putErr, ErrImmutable) || !errors.Is(deleteErr, ErrImmutable) || string(got) != "of b/1" {
+					t.Errorf("Put gives %v, Delete %v, and Get then %q and %v; want two refusals and the old content", putErr, deleteErr, got, err)
+				}
+				writeOnce.IsWriteOnce.Store(false) // the policy ends
 			}
 			putErr := s.Put(ctx, "b/1", nil)
 			if got, err := s.Get(ctx, "b/1", 4, nil); len(got) > 0 || err != nil || putErr != nil {
