@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
@@ -123,6 +124,13 @@ func (b *backups) keepTail(p *replica.Partition, epoch wire.LeaderEpoch) {
 	if s := b.service.Load(); s != nil {
 		s.KeepTail(p, epoch)
 	}
+}
+
+func (b *backups) access() (unknown control.BucketAccess) {
+	if s := b.service.Load(); s != nil {
+		return s.BucketAccess()
+	}
+	return unknown
 }
 
 // serveCall serves a call of the controller about the backup or the restore.

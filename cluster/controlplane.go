@@ -150,6 +150,8 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 		Client: client, Metadata: n.metadata, Controller: supervisor, ProducerIDs: controller.AllocateProducerIDs, Broker: n.calledBroker, Partitions: n.partitions.opened, Secrets: n.connections.secrets.State,
 		StartSettings: controller.NoteStartSettings, Meter: n.meter, Fullness: n.partitions.rooms.Fullness, FullDirectories: n.partitions.rooms.FullDirectories,
 
+		BucketAccess: n.backups.access,
+
 		MaxVoters: n.settings.atStart.Controller.Voters,
 		Mirror:    n.serveMirrorCall,
 		Shares:    n.shares.serveCall,

@@ -177,6 +177,10 @@ const LevelOfKeptTiers int16 = 5
 // and is not added to the descriptor.
 const LevelOfKeyMarkers int16 = 7
 
+// LevelOfBucketAccess is the lowest level at which brokers report whether they can use the bucket of the
+// backup, and at which every controller demotes one that cannot.
+const LevelOfBucketAccess int16 = 7
+
 // LevelOfFencedLosses is the lowest level at which every coordinator, on request, aborts the
 // transactions of partitions that have taken their records from the bucket.
 const LevelOfFencedLosses int16 = 6
@@ -331,6 +335,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Resource.Type == ResourceBrokerNotes && c.Name == "aside.recall" {
 		return LevelOfRecalls
+	}
+	if c.Resource.Type == ResourceBrokerNotes && c.Name == "aside.bucket" {
+		return LevelOfBucketAccess
 	}
 	if c.Name == "client.metrics.enable" {
 		return LevelOfClientMetrics

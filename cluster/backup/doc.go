@@ -87,6 +87,7 @@
 //
 //   - the bucket is slow or away: no request waits for it. Pins end after two minutes, and the limit on
 //     the removal of tombstones after an hour;
+//   - one broker cannot use the bucket: its status says so, and the controller demotes it while most others can;
 //   - a log no longer continues its chain, after an unclean election or a long outage: a new chain begins.
 //     Points are loose until that is complete;
 //   - a sample finds an object lost: the next point drops the chains and packs that need it, so leaders upload

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -257,7 +256,7 @@ func (l *leader) checkSameBucket(ctx context.Context, q request) (*bucket.Bucket
 		err = bucket.ErrNoBackup
 	}
 	if isAbsent(err) {
-		return nil, fmt.Errorf("its bucket %s is not the controller's: give all nodes the same address. A directory must be one that they share", b.Address)
+		return nil, otherBucketError(b)
 	}
 	return b, err
 }

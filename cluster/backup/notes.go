@@ -178,6 +178,7 @@ func (s *Service) Status() backupstatus.Status {
 		return out
 	}
 	c := noted.last
+	out.Lacking = s.ownLack(m, c)
 	if c.Point == nil {
 		switch _, err := s.openBucket(); {
 		case err == errNoBucket:

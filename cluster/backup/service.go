@@ -68,6 +68,8 @@ type Service struct {
 	jobs             topicJobs
 	first            atomic.Pointer[bucket.Bucket] // that was opened; its store keeps its connections and credentials
 	startProblem     atomic.Pointer[string]        // why the controller takes no first point; nil: no reason is known
+	access           atomic.Pointer[access]        // nil: no probe has ended
+	doubtsWrites     atomic.Bool                   // an upload was incomplete, so the next probe also writes
 
 	// known is what the tiering has last been given.
 	known struct {
@@ -132,7 +134,10 @@ func (s *Service) Run(ctx context.Context) {
 	all.Go(func() { s.leader.regainTiers(ctx) })
 	if s.hasBucket() {
 		all.Go(func() { s.checkAtStart(ctx) })
+		all.Go(func() { s.watchAccess(ctx) })
 		all.Go(func() { s.leader.uploadPieces(ctx) })
+	} else {
+		s.warnWithoutBucket()
 	}
 	s.takePoints(ctx)
 }
@@ -308,6 +313,9 @@ func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
 			return r.release()
 		case stepUpload:
 			a, err := r.upload(ctx)
+			if err != nil || len(a.Behind) > 0 {
+				s.doubtsWrites.Store(true)
+			}
 			if s.TieringProblem != nil {
 				a.Tiering = s.TieringProblem((&backupstatus.Status{IntervalMs: s.interval.Milliseconds()}).MaxAge())
 			}

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -30,6 +31,7 @@ func (l *Supervisor) watchVitals(ctx context.Context) {
 			l.slowBrokers.Store(new(last.Slow))
 			l.treat(ctx, m, last)
 			l.noteFullDisks(ctx, all)
+			l.noteBucketAccess(ctx, all)
 		}
 		pause := calmVitalsPause
 		if last.IsAlert {
@@ -81,6 +83,23 @@ func (l *Supervisor) noteFullDisks(ctx context.Context, all control.AllVitals) {
 	plan := func(m *metadata.Image) []metadata.Record { return control.NoteFullDisks(m, all) }
 	if len(plan(l.opts.Quorum.Image())) > 0 {
 		l.commit(ctx, plan)
+	}
+}
+
+// noteBucketAccess demotes the brokers that cannot use the bucket of the backup, and ends such demotions.
+func (l *Supervisor) noteBucketAccess(ctx context.Context, all control.AllVitals) {
+	due := control.DueBucketNotes(l.opts.Quorum.Image(), all)
+	for _, id := range slices.Sorted(maps.Keys(due)) {
+		plan := func(m *metadata.Image) []metadata.Record {
+			return control.SetAside(m, id, control.LacksBucket, due[id])
+		}
+		switch {
+		case !l.commit(ctx, plan):
+		case due[id]:
+			l.opts.Log.Warn("broker cannot use the bucket of the backup; it gets no leadership that another broker can have", "broker", id)
+		default:
+			l.opts.Log.Info("broker is no longer demoted for lacking the bucket", "broker", id)
+		}
 	}
 }
 

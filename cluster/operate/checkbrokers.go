@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
@@ -20,6 +21,12 @@ var equalSettings = []string{
 	"auto.create.topics.enable", "default.replication.factor", "num.partitions", minInSyncSetting, "message.max.bytes", "log.retention.ms", "log.retention.hours",
 	"log.retention.bytes", "log.segment.bytes", "log.cleanup.policy", "unclean.leader.election.enable", "offsets.retention.minutes", "socket.request.max.bytes",
 	"replica.lag.time.max.ms", "authorizer.class.name", "cluster.acls", config.ReplicationBucketURL,
+	// Only the controller's values count, and any voter can become the controller.
+	"broker.session.timeout.ms", config.BucketInterval, config.TierNewTopics, control.AsideSetting, "cluster.balance.enable", "cluster.voters", "cluster.replica.rebuild.ms",
+	// These decide whether a client is let in, under which name, and what is recorded of it.
+	"sasl.enabled.mechanisms", "sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.sub.claim.name",
+	"sasl.kerberos.principal.to.local.rules", "ssl.client.auth", "ssl.principal.mapping.rules", "delegation.token.expiry.time.ms", "delegation.token.max.lifetime.ms",
+	"audit.log.events", "console.read.only", "console.export.enable",
 }
 
 // numericValues returns the different values that a setting has on the brokers. Values that are no

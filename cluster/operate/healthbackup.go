@@ -3,8 +3,8 @@ package operate
 import (
 	"context"
 	"encoding/json"
-	"maps"
-	"slices"
+	"sync"
+	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
@@ -23,6 +23,10 @@ const (
 	RestoredWithoutBackup ProblemKind = "restored-without-backup"
 )
 
+// laterBackupReports is how long the other brokers may take after the first has reported the backup.
+// A broker that hangs must not hold up the deletion of a topic.
+const laterBackupReports = time.Second
+
 // BackupStatus returns the state of the cluster's backup.
 func (c *Client) BackupStatus(ctx context.Context) (backupstatus.Status, error) {
 	s, err := c.listBrokers(ctx)
@@ -32,22 +36,44 @@ func (c *Client) BackupStatus(ctx context.Context) (backupstatus.Status, error) 
 	return c.backupStatus(ctx, s.Brokers)
 }
 
-func (c *Client) backupStatus(ctx context.Context, brokers []*Broker) (status backupstatus.Status, err error) {
+// UndeleteRisk returns why a topic that is deleted now may not come back whole, or "".
+func (c *Client) UndeleteRisk(ctx context.Context) string {
+	status, err := c.BackupStatus(ctx)
+	if err != nil {
+		return "the state of the backup is unknown: " + err.Error()
+	}
+	return status.UndeleteRisk()
+}
+
+// backupStatus asks all brokers, since each knows only of its own access to the bucket.
+func (c *Client) backupStatus(ctx context.Context, brokers []*Broker) (backupstatus.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, slowResponseTimeout)
+	defer cancel()
+	var mu sync.Mutex // guards byBroker
+	byBroker := map[int32]backupstatus.Status{}
+	var calls sync.WaitGroup
 	for _, b := range brokers {
 		if !b.isAlive() || b.Unreachable {
 			continue
 		}
-		bounded, cancel := context.WithTimeout(ctx, slowResponseTimeout)
-		settings := c.describeSelf(bounded, b.ID, config.BackupStatus)
-		if cancel(); settings == nil {
-			continue
-		}
-		if json.Unmarshal([]byte(settings[config.BackupStatus]), &status) == nil {
-			return status, nil
-		}
-		break
+		calls.Go(func() {
+			var status backupstatus.Status
+			if json.Unmarshal([]byte(c.describeSelf(ctx, b.ID, config.BackupStatus)[config.BackupStatus]), &status) != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if len(byBroker) == 0 {
+				time.AfterFunc(laterBackupReports, cancel)
+			}
+			byBroker[b.ID] = status
+		})
 	}
-	return status, refuse("no broker reports a backup: that needs kraftgo 0.4, and the right describe-configs on the cluster")
+	calls.Wait()
+	if len(byBroker) == 0 {
+		return backupstatus.Status{}, refuse("no broker reports a backup: that needs kraftgo 0.4, and the right describe-configs on the cluster")
+	}
+	return backupstatus.Merge(byBroker), nil
 }
 
 // assessBackup adds what the state of the backup shows. Each broker reports that of the cluster.
@@ -55,10 +81,7 @@ func (h *Health) assessBackup(byBroker map[int32]backupstatus.Status) {
 	if len(byBroker) == 0 {
 		return
 	}
-	// Before the first point, only the brokers that have a bucket know of the backup.
-	ids := slices.Sorted(maps.Keys(byBroker))
-	first := slices.IndexFunc(ids, func(id int32) bool { return byBroker[id].IsOn })
-	status := byBroker[ids[max(first, 0)]]
+	status := backupstatus.Merge(byBroker)
 	if trouble := status.Trouble(); trouble != "" {
 		h.Problems = append(h.Problems, Problem{Kind: BackupFailing, Severity: Warning, Broker: NoBroker, Text: escape.Line(trouble), Next: "'kraftgo bucket status' shows more"})
 	} else if status.Damage != nil {

@@ -139,7 +139,9 @@ func (b *simBackup) start() (end func()) {
 			}
 		}
 	})
+	endDenial := b.denyOneNode()
 	return func() {
+		endDenial()
 		cancel()
 		client.Close()
 		running.Wait()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -60,6 +61,8 @@ func TestOneControllerNeitherShortensNorEndsTheBackup(t *testing.T) {
 		h.giveOneMore(config.BucketWindow, "2000")
 		hasWindow(2 * time.Second)
 
+		// At the next level, the first of these nodes would not stay the controller.
+		h.setLevel(metadata.LevelOfBucketAccess - 1)
 		for range 2 {
 			h.giveOneMore(config.BucketURL, config.NoBucket)
 			h.pause(5 * time.Second)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,6 +21,8 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/bucket/store"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -34,6 +37,27 @@ var causes = map[condition.Set]dataFault{
 	condition.ClockSkew: func(_ *dataSimulation, x *simNode) func() {
 		x.clock.SetOffset(24 * time.Hour)
 		return func() { x.clock.SetOffset(0) }
+	},
+	// The other nodes get a bucket.
+	condition.NoBucket: func(d *dataSimulation, x *simNode) func() {
+		keys, _ := bucket.ParseKeys([]byte(strings.Repeat("k", 32)))
+		objects := &store.Memory{}
+		d.openBucket = func(*simNode) *bucket.Bucket {
+			return &bucket.Bucket{Store: objects, Address: "simulated", Keys: keys, TargetBytes: 4096}
+		}
+		d.settings = map[string]string{config.BucketURL: "s3://simulated", config.BucketKeyFile: "key"}
+		for _, other := range d.nodes {
+			if other != x {
+				other.stop()
+				other.start(asMember)
+				d.wait(time.Minute, "the node serves", other.ready)
+				d.awaitNoProblem(time.Minute, "all replicas are in sync", d.syncProblem)
+			}
+		}
+		return func() {
+			x.stop()
+			x.start(asMember)
+		}
 	},
 	condition.Slow:     func(_ *dataSimulation, x *simNode) func() { return x.disk.SlowSyncs(200 * time.Millisecond) },
 	condition.DiskFull: func(_ *dataSimulation, x *simNode) func() { return x.fill(x.logDirs(), smallDiskMargin/2) },

@@ -148,21 +148,25 @@ func (h *historyRun) startNodes() {
 // found starts the nodes, and creates the topics.
 func (h *historyRun) found() {
 	h.startNodes()
-	client := h.newClient()
-	defer client.Close()
 	for _, topic := range slices.Sorted(maps.Keys(historyTopics)) {
-		settings := map[string]*string{"retention.ms": new("-1"), "retention.bytes": new("-1"), "segment.ms": new("300"), "min.insync.replicas": new("1"), "balance": new("never")}
-		if topic != untieredTopic {
-			settings[config.RemoteStorageEnable] = new("true")
-			settings[config.LocalRetentionMs] = new([]string{"1", "4000", "15000"}[h.random.IntN(3)])
-		}
-		_, err := kadm.NewClient(client).CreateTopic(context.Background(), historyPartitions, historyTopics[topic], settings, topic)
-		h.must(err)
-		for p := range wire.Partition(historyPartitions) {
-			h.model[wire.TopicPartition{Topic: topic, Partition: p}] = &committedRecords{records: map[int64]string{}}
-		}
+		h.createHistoryTopic(topic)
 	}
 	h.awaitInSync()
+}
+
+func (h *historyRun) createHistoryTopic(topic string) {
+	client := h.newClient()
+	defer client.Close()
+	settings := map[string]*string{"retention.ms": new("-1"), "retention.bytes": new("-1"), "segment.ms": new("300"), "min.insync.replicas": new("1"), "balance": new("never")}
+	if topic != untieredTopic {
+		settings[config.RemoteStorageEnable] = new("true")
+		settings[config.LocalRetentionMs] = new([]string{"1", "4000", "15000"}[h.random.IntN(3)])
+	}
+	_, err := kadm.NewClient(client).CreateTopic(context.Background(), historyPartitions, historyTopics[topic], settings, topic)
+	h.must(err)
+	for p := range wire.Partition(historyPartitions) {
+		h.model[wire.TopicPartition{Topic: topic, Partition: p}] = &committedRecords{records: map[int64]string{}}
+	}
 }
 
 // served returns the partitions that have a leader.

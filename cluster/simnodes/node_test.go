@@ -46,6 +46,9 @@ type simNode struct {
 	clock          simulated.Clock
 	mayStopForDisk atomic.Bool // its disk has hung since its start, and those of others have not
 	awaitsRoom     atomic.Bool // its start has ended on a full disk without a reserve
+	// The bucket refuses these requests of the node.
+	isDeniedReads, isDeniedWrites atomic.Bool
+	ownBucket                     *bucket.Bucket // replaces the cluster's from the next start on; may be nil
 
 	sim       *simulation
 	number    int    // the number of the node, from 1 on
@@ -121,6 +124,9 @@ func (x *simNode) start(kind startKind) {
 	maps.Copy(n.Config.Settings, s.settings)
 	if s.openBucket != nil {
 		h.OpenBucket = func(string, string) (*bucket.Bucket, error) { return s.openBucket(x), nil }
+		if own := x.ownBucket; own != nil {
+			h.OpenBucket = func(string, string) (*bucket.Bucket, error) { return new(*own), nil }
+		}
 		h.DescribeDisk = x.describeDisk
 		h.BackupClock = x.backupClock.Now
 	}

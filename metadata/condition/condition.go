@@ -21,6 +21,7 @@ const (
 	Cordoned Set = 1 << iota
 	DirectoryFull
 	ClockSkew // clients do not feel it, since the broker goes by the time of the others
+	NoBucket
 	Slow
 	DiskFull
 	DiskExhausted

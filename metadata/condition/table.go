@@ -28,6 +28,12 @@ var Table = [...]Row{
 		NewReplicas: Yes, InSync: Yes, FollowerFetch: Yes,
 		Balancer: No, Readiness: Yes, Health: No,
 	}},
+	// Leaders and the controller write the backup. A new or replaced node must still get its replicas.
+	{NoBucket, "no-bucket", "It cannot use the bucket of the [backup](backup.md#a-node-without-the-bucket), while most brokers can.", verdicts{
+		Leader: LastResort, Controller: LastResort, Voter: Yes,
+		NewReplicas: Yes, InSync: Yes, FollowerFetch: Yes,
+		Balancer: LastResort, Readiness: Yes, Health: No,
+	}},
 	{Slow, "slow", "It is far [slower](slow-nodes.md) than the other nodes.", verdicts{
 		Leader: LastResort, Controller: LastResort, Voter: Yes,
 		NewReplicas: Yes, InSync: LastResort, FollowerFetch: No,

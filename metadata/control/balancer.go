@@ -102,7 +102,7 @@ func (b *Balancer) observe(now time.Time, m *metadata.Image) {
 		case condition.No: // its load is not what it will be
 			b.obstacle, isUnsteady = describeDegraded(x.Broker, set), true
 		case condition.LastResort:
-			b.restriction = fmt.Sprintf("broker %d has a full disk, so only moves that free a disk begin", x.Broker)
+			b.restriction = describeRestricting(x.Broker, set) + ", so only moves that free a disk begin"
 		}
 		return true
 	})
@@ -149,6 +149,13 @@ func describeDegraded(id wire.BrokerID, set condition.Set) string {
 		return fmt.Sprintf("broker %d cannot be called", id)
 	}
 	return fmt.Sprintf("broker %d is set aside", id)
+}
+
+func describeRestricting(id wire.BrokerID, set condition.Set) string {
+	if set.Has(condition.OutOfSpace | condition.DirectoryFull) {
+		return fmt.Sprintf("broker %d has a full disk", id)
+	}
+	return fmt.Sprintf("broker %d has the condition %s", id, set.Against(condition.Balancer))
 }
 
 // Plan takes the reports of the brokers. If that begins a round of moves, it returns the reason.

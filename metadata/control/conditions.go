@@ -30,6 +30,9 @@ func ConditionsOf(m *metadata.Image, b *metadata.BrokerInfo) (set condition.Set)
 	if _, ok := notes[string(ClockFarOff)]; ok {
 		set |= condition.ClockSkew
 	}
+	if _, ok := notes[string(LacksBucket)]; ok {
+		set |= condition.NoBucket
+	}
 	if _, ok := notes[string(FarSlower)]; ok {
 		set |= condition.Slow
 	}

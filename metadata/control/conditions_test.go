@@ -22,6 +22,7 @@ func withConditions(m *metadata.Image, id wire.BrokerID, set condition.Set) *met
 		condition.Cordoned:      &metadata.ConfigRecord{Resource: ownResource(id), Name: config.CordonedLogDirs, Value: new("*")},
 		condition.DirectoryFull: note(notebook.FullDirectory.Key, "true"),
 		condition.ClockSkew:     note(string(ClockFarOff), "true"),
+		condition.NoBucket:      note(string(LacksBucket), "true"),
 		condition.Slow:          note(string(FarSlower), "{}"),
 		condition.DiskFull:      note(string(DiskFull), string(Full)),
 		condition.DiskExhausted: note(string(DiskFull), string(Exhausted)),

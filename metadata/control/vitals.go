@@ -47,6 +47,9 @@ type Vitals struct {
 	Fullness Fullness `json:"Fullness,omitempty"` // of the fullest log directory
 	// Directories refines Fullness from [metadata.LevelOfFullDirectories] on. It is nil if that is Roomy.
 	Directories *FullDirectories `json:"Directories,omitempty"`
+
+	// Bucket is set from [metadata.LevelOfBucketAccess] on.
+	Bucket BucketAccess `json:"Bucket,omitempty"`
 }
 
 // SlowCause is the part of a node that is slow.

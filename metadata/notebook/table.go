@@ -47,10 +47,11 @@ var KeptSetting = New(&Kind{
 
 // The notes about a broker, whose id names the resource.
 var (
-	AsideForClock = &Kind{Type: broker, Resource: "*", Key: "aside.clock"}
-	AsideForRoom  = &Kind{Type: broker, Resource: "*", Key: "aside.full"}
-	Spared        = oneOf(&Kind{Type: broker, Resource: "*", Key: "spared", Effect: balancerWaits}, "emptied", "demoted")
-	Successor     = number[wire.BrokerID](&Kind{Type: broker, Resource: "*", Key: "successor", Effect: "no successor takes the broker's place"})
+	AsideForClock  = &Kind{Type: broker, Resource: "*", Key: "aside.clock"}
+	AsideForBucket = &Kind{Type: broker, Resource: "*", Key: "aside.bucket"}
+	AsideForRoom   = &Kind{Type: broker, Resource: "*", Key: "aside.full"}
+	Spared         = oneOf(&Kind{Type: broker, Resource: "*", Key: "spared", Effect: balancerWaits}, "emptied", "demoted")
+	Successor      = number[wire.BrokerID](&Kind{Type: broker, Resource: "*", Key: "successor", Effect: "no successor takes the broker's place"})
 	// FullDirectory says that the broker has notes of the kind FullReplicas.
 	FullDirectory = &Kind{Type: broker, Resource: "*", Key: "full.directory"}
 	// FullReplicas has a letter for each partition of a topic: see control.FullDirectories. The

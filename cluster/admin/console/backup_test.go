@@ -169,5 +169,5 @@ func TestTroubleOfTheBackupIsLinkedAndWarnedOf(t *testing.T) {
 		t.Errorf("the overview has no link from the problem to /backup: %s", r.text())
 	}
 	u.want("/backup", "warning the newest exact point of the backup is")
-	u.wantText(u.deleteTopic("t", "The backup has a problem"), http.StatusOK, "Its newest records may be lost")
+	u.wantText(u.deleteTopic("t", "The backup has a problem"), http.StatusOK, "Records may be lost")
 }

@@ -248,10 +248,9 @@ func (p protection) describeDeletion(c *change, contents string) {
 	switch {
 	case p.isCovered:
 		c.summary = fmt.Sprintf("The topic will be deleted, with %s. It can be undeleted from the backup for %s, on the Backup page.", contents, formatMillis(float64(p.status.WindowMs)))
-		if trouble := p.status.Trouble(); trouble != "" {
-			c.notes = []string{"The backup has a problem, so records of the topic may be lost: " + trouble}
-		} else if p.status.NewestExact == nil {
-			c.notes = []string{"The backup has no consistent restore point yet, so records of the topic may be lost."}
+		if risk := p.status.UndeleteRisk(); risk != "" {
+			c.summary = "The topic will be deleted, with " + contents + ". Only what the backup has of it can be undeleted."
+			c.notes = []string{"The backup has a problem, so records of the topic may be lost: " + risk}
 		}
 	case p.isUnknown:
 		c.summary = "The topic will be deleted, with " + contents + "."
@@ -268,9 +267,11 @@ func (s *session) reportDeletion(ctx context.Context, c *change, t kadm.TopicDet
 	defer cancel()
 	switch d, err := s.findDeleted(ctx, t.Topic, wire.TopicID(t.ID).String()); {
 	case d != nil:
-		c.Done, c.DoneLink = c.Done+" It can be undeleted until "+formatSecond(d.KeptUntil)+".", link{Text: "Undelete", URL: undeleteURL(*d)}
-		if status, err := s.cluster.BackupStatus(ctx); err == nil && status.Trouble() != "" {
-			c.Done += " Its newest records may be lost, since " + status.Trouble() + "."
+		c.DoneLink = link{Text: "Undelete", URL: undeleteURL(*d)}
+		if risk := s.cluster.UndeleteRisk(ctx); risk != "" {
+			c.Done += " What the backup has of it can be undeleted until " + formatSecond(d.KeptUntil) + ". Records may be lost, since " + risk + "."
+		} else {
+			c.Done += " It can be undeleted until " + formatSecond(d.KeptUntil) + "."
 		}
 	case err == nil || errors.Is(err, operate.ErrNoBackups):
 		c.Done += " It cannot be undeleted."

@@ -3,6 +3,8 @@ package backupstatus
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -29,6 +31,8 @@ type Status struct {
 	Problem     string   `json:"problem,omitempty"`  // why the last try took no point
 	Marks       []Mark   `json:"marks,omitempty"`    // the oldest first
 	Damage      *Damage  `json:"damage,omitempty"`   // while a point that it may affect is kept
+	// Lacking has the brokers that cannot use the bucket. Each broker reports only itself.
+	Lacking []Lack `json:"lacking,omitempty"`
 
 	Upkeep
 
@@ -42,6 +46,25 @@ type Status struct {
 	IsOffSinceRestore bool `json:"offSinceRestore,omitempty"`
 	// GivenUp has at most 100 partitions.
 	GivenUp []GivenUp `json:"givenUp,omitempty"`
+}
+
+// Lack says why a broker cannot use the bucket.
+type Lack struct {
+	Broker int32  `json:"broker"`
+	Why    string `json:"why"`
+}
+
+// Merge returns the state of the cluster from the reports of its brokers, of which there is at least one.
+func Merge(byBroker map[int32]Status) Status {
+	ids := slices.Sorted(maps.Keys(byBroker))
+	// Before the first point, only the brokers that have a bucket know of the backup.
+	first := slices.IndexFunc(ids, func(id int32) bool { return byBroker[id].IsOn })
+	merged := byBroker[ids[max(first, 0)]]
+	merged.Lacking = nil
+	for _, id := range ids {
+		merged.Lacking = append(merged.Lacking, byBroker[id].Lacking...)
+	}
+	return merged
 }
 
 // Upkeep has the results of the controller's checks and sweeps. It is empty below level 5 of kraftgo.version.
@@ -99,6 +122,35 @@ func (s *Status) Trouble() string {
 		return "the backup has no exact point yet: " + why
 	case s.NewestExact != nil && (s.Problem != "" || s.Now.Sub(s.NewestExact.Time) > s.MaxAge()):
 		return strings.TrimSuffix(fmt.Sprintf("the newest exact point of the backup is %s old: %s", s.Now.Sub(s.NewestExact.Time).Round(time.Second), why), ": ")
+	case len(s.Lacking) > 0:
+		return s.describeLacking()
+	}
+	return ""
+}
+
+func (s *Status) describeLacking() string {
+	first := s.Lacking[0]
+	text := fmt.Sprintf("broker %d cannot use the bucket, so the backup lacks any partition that it leads: %s", first.Broker, first.Why)
+	if len(s.Lacking) == 1 {
+		return text
+	}
+	var others []string
+	for _, lack := range s.Lacking[1:] {
+		others = append(others, fmt.Sprint(lack.Broker))
+	}
+	return text + ". These brokers cannot use it either: " + strings.Join(others, ",")
+}
+
+// UndeleteRisk returns why a topic that is deleted now may not come back whole, or "". Unlike
+// [Status.Trouble], it does not wait for minutes until loose points count.
+func (s *Status) UndeleteRisk() string {
+	switch trouble := s.Trouble(); {
+	case trouble != "":
+		return trouble
+	case s.NewestExact == nil:
+		return "the backup has no exact point yet"
+	case s.Newest != nil && s.Newest.Number > s.NewestExact.Number+1: // one election makes one point loose
+		return "the last points of the backup are loose: " + strings.Join(s.WhyLoose, "; ")
 	}
 	return ""
 }

@@ -75,6 +75,8 @@ type ServerOptions struct {
 	// Registry serves a call of [Client.Registry], and SchemaIDs one of [Client.ReserveSchemaIDs].
 	Registry  func(ctx context.Context, request []byte) ([]byte, error)
 	SchemaIDs func(ctx context.Context, above int32) (int32, error)
+	// BucketAccess says whether this broker can use the bucket of the backup.
+	BucketAccess func() control.BucketAccess
 	// StartSettings serves a call of [Client.NoteStartSettings].
 	StartSettings func(context.Context, lifecycle.StartSettingsRequest) (wire.Index, error)
 	// Backup serves a call of [Client.Backup].

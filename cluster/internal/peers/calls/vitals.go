@@ -54,6 +54,9 @@ func (s *Server) serveVitals(_ context.Context, q vitalsRequest) (control.Vitals
 	if v.Fullness != control.Roomy && s.opts.Metadata.Image().Level() >= metadata.LevelOfFullDirectories {
 		v.Directories = s.opts.FullDirectories()
 	}
+	if s.opts.Metadata.Image().Level() >= metadata.LevelOfBucketAccess {
+		v.Bucket = s.opts.BucketAccess()
+	}
 	v.HasCaughtUp = s.hasCaughtUp()
 	return v, nil
 }

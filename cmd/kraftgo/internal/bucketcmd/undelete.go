@@ -234,16 +234,22 @@ func NoteUndeletion(c *cli.Context, s *connection.Session, topics []string, befo
 			keptUntil[d.Topic] = d.KeptUntil
 		}
 	}
+	var risk string
+	if len(keptUntil) > 0 {
+		risk = s.Cluster.UndeleteRisk(s.Ctx)
+	}
+	promise := "brings it back"
+	if risk != "" {
+		promise = "brings back what the backup has of it"
+	}
 	for _, topic := range topics {
 		if until, ok := keptUntil[topic]; ok {
-			output.PrintNote(c, "'kraftgo topic undelete %s' brings it back, until %s", escape.Argument(topic), until.Format(time.RFC3339))
+			output.PrintNote(c, "'kraftgo topic undelete %s' %s, until %s", escape.Argument(topic), promise, until.Format(time.RFC3339))
 		} else if now != nil {
 			output.PrintNote(c, "no backup has topic %s, so it cannot be brought back", topic)
 		}
 	}
-	if len(keptUntil) > 0 {
-		if status, err := s.Cluster.BackupStatus(s.Ctx); err == nil && status.Trouble() != "" {
-			output.PrintNote(c, "the newest records may be lost, since %s", status.Trouble())
-		}
+	if risk != "" {
+		output.PrintNote(c, "records may be lost, since %s", risk)
 	}
 }
