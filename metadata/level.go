@@ -233,6 +233,10 @@ const LevelOfFullDirectories int16 = 6
 // another member shuts down.
 const LevelOfRecalls int16 = 6
 
+// LevelOfProbations is the lowest level at which a slow broker rejoins the ISRs before it leads again, and
+// at which its note says for how long it has kept up.
+const LevelOfProbations int16 = 7
+
 // LevelOfLineage is the lowest level at which the metadata has its lineage, and log directories
 // store a [Position] in it.
 const LevelOfLineage int16 = 6
@@ -338,6 +342,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Resource.Type == ResourceBrokerNotes && c.Name == "aside.bucket" {
 		return LevelOfBucketAccess
+	}
+	if c.Resource.Type == ResourceBrokerNotes && c.Name == "slow.probation" {
+		return LevelOfProbations
 	}
 	if c.Name == "client.metrics.enable" {
 		return LevelOfClientMetrics

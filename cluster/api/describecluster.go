@@ -71,9 +71,12 @@ func brokerNotes(m *metadata.Image) string {
 			n.Successor = new(int32(s.Broker))
 		}
 		if s, isAside := control.SlowNoteOf(m, b.Broker); isAside {
-			n.Slow = &admincall.SlowNote{Cause: string(s.Cause), DelayMs: s.DelayMs, OthersMs: s.OthersMs, ProbationMs: s.Probation().Milliseconds()}
+			n.Slow = &admincall.SlowNote{Cause: string(s.Cause), DelayMs: s.DelayMs, OthersMs: s.OthersMs, ProbationMs: s.RejoinWait(m).Milliseconds()}
 		}
-		if len(n.Callers) > 0 || n.Successor != nil || n.Slow != nil || n.Failure != "" {
+		if s, isOnProbation := control.ProbationOf(m, b.Broker); isOnProbation {
+			n.ProbationLeftMs = max(s.Probation().Milliseconds()-s.KeptUpMs, 1)
+		}
+		if len(n.Callers) > 0 || n.Successor != nil || n.Slow != nil || n.ProbationLeftMs > 0 || n.Failure != "" {
 			notes = append(notes, n)
 		}
 		return true

@@ -56,6 +56,14 @@ func (l *Supervisor) treat(ctx context.Context, m *metadata.Image, r control.Tri
 			return
 		}
 	}
+	for id, keptUp := range r.KeptUp {
+		l.commit(ctx, func(m *metadata.Image) []metadata.Record { return control.NoteKeptUp(m, id, keptUp) })
+	}
+	for _, id := range r.Rejoins {
+		if l.commit(ctx, func(m *metadata.Image) []metadata.Record { return control.BeginProbation(m, id) }) {
+			l.opts.Log.Info("broker may rejoin the ISR; it leads again after its probation", "broker", id)
+		}
+	}
 	for _, id := range r.Returns {
 		if l.commit(ctx, func(m *metadata.Image) []metadata.Record { return control.ReturnSlow(m, id) }) {
 			l.opts.Log.Info("broker is not set aside any more", "broker", id)

@@ -14,10 +14,11 @@ import (
 
 // The kinds of problems with nodes that run, and are slow.
 const (
-	BrokerSlow      ProblemKind = "broker-slow"      // far slower than the others
-	BrokerBusy      ProblemKind = "broker-busy"      // a note: it is that slow, and has much more work
-	DiskHangs       ProblemKind = "disk-hangs"       // and the broker waits for it
-	ControllerStuck ProblemKind = "controller-stuck" // no change of the metadata ends
+	BrokerSlow        ProblemKind = "broker-slow"         // far slower than the others
+	BrokerBusy        ProblemKind = "broker-busy"         // a note: it is that slow, and has much more work
+	BrokerOnProbation ProblemKind = "broker-on-probation" // a note: it was slow, and does not lead yet
+	DiskHangs         ProblemKind = "disk-hangs"          // and the broker waits for it
+	ControllerStuck   ProblemKind = "controller-stuck"    // no change of the metadata ends
 )
 
 // slowTexts has, by cause, what is slow, how that was measured, and what to check.
@@ -27,8 +28,13 @@ var slowTexts = map[control.SlowCause]struct{ what, measured, check string }{
 	control.SlowLink:    {"its network link loses or delays packets", "its calls were late by", "check the network of its machine"},
 }
 
-// assessAside adds a problem for a live broker that is set aside.
+// assessAside adds a problem for a live broker that is set aside, and a note for one on probation.
 func (h *Health) assessAside(s *Survey, b *Broker) {
+	if left := s.notes[b.ID].ProbationLeftMs; left > 0 && b.isAlive() {
+		h.add(Problem{Kind: BrokerOnProbation, Severity: Note, Broker: b.ID,
+			Text: fmt.Sprintf("broker %d leads only what no other broker can, since it was slow repeatedly", b.ID),
+			Next: fmt.Sprintf("wait. It leads again when it has kept up for another %s, and sooner after a restart", FormatDuration(time.Duration(left)*time.Millisecond))})
+	}
 	n := s.notes[b.ID].Slow
 	if n == nil || !b.isAlive() {
 		return

@@ -19,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -130,6 +131,31 @@ func TestASickNodeIsSetAsideAndReturns(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAfterARelapseANodeIsInSyncBeforeItLeads(t *testing.T) {
+	runWithWriter(t, func(d *dataSimulation) {
+		x := d.nodes[1]
+		conditions := func() condition.Set { return control.AllConditions(d.newest())[2] }
+		for range 3 {
+			d.wait(2*time.Minute, "the node has no condition", func() bool { return conditions() == 0 })
+			cure := x.disk.SlowSyncs(time.Second)
+			d.awaitISRs(1, 3)
+			cure()
+			// Two short stalls in each six seconds would demote no node.
+			for range 8 {
+				time.AfterFunc(400*time.Millisecond, x.disk.SlowSyncs(300*time.Millisecond))
+				d.pause(3 * time.Second)
+			}
+			d.awaitISRs(1, 2, 3)
+		}
+		isLed := func(p metadata.PartitionInfo) bool { return p.Leader == 2 }
+		_, results := control.ElectPreferred(d.newest(), nil)
+		if conditions() != condition.Probation || slices.ContainsFunc(d.newest().Topic(simTopicName).Partitions, isLed) || !strings.Contains(fmt.Sprint(results[0].Refusal), "set aside") {
+			d.addFailure("the node has the conditions [%s], and an election gives %+v; want a probation without leaderships", conditions(), results)
+		}
+		d.wait(time.Minute, "the probation ends", func() bool { return conditions() == 0 })
+	})
 }
 
 func TestASlowNodeRejoinsWhenAnotherFails(t *testing.T) {

@@ -34,6 +34,12 @@ var causes = map[condition.Set]dataFault{
 		return func() {}
 	},
 	condition.DirectoryFull: func(_ *dataSimulation, x *simNode) func() { return x.fill(x.logDirs()[1:], smallDiskMargin/2) },
+	condition.Probation: func(d *dataSimulation, x *simNode) func() {
+		notes := metadata.Resource{Type: metadata.ResourceBrokerNotes, Name: fmt.Sprint(x.number)}
+		epoch := d.newest().Broker(wire.BrokerID(x.number)).Epoch
+		d.setInMetadata(notes, string(control.OnProbation), fmt.Sprintf(`{"cause": "disk", "epoch": %d, "relapses": 6}`, epoch))
+		return func() {}
+	},
 	condition.ClockSkew: func(_ *dataSimulation, x *simNode) func() {
 		x.clock.SetOffset(24 * time.Hour)
 		return func() { x.clock.SetOffset(0) }

@@ -20,6 +20,7 @@ type Set uint16
 const (
 	Cordoned Set = 1 << iota
 	DirectoryFull
+	Probation
 	ClockSkew // clients do not feel it, since the broker goes by the time of the others
 	NoBucket
 	Slow

@@ -22,6 +22,11 @@ var Table = [...]Row{
 		NewReplicas: Yes, InSync: Yes, FollowerFetch: Yes,
 		Balancer: LastResort, Readiness: Yes, Health: No,
 	}},
+	{Probation, "probation", "It was [slow](slow-nodes.md#when-a-demotion-ends) repeatedly, and has not yet kept up for long enough to lead.", verdicts{
+		Leader: LastResort, Controller: LastResort, Voter: Yes,
+		NewReplicas: Yes, InSync: Yes, FollowerFetch: Yes,
+		Balancer: LastResort, Readiness: Yes, Health: LastResort,
+	}},
 	// The controller takes the restore points, and an S3 server refuses requests with a wrong time.
 	{ClockSkew, "clock-skew", "Its [clock](clocks.md) is far from the time that most nodes agree on.", verdicts{
 		Leader: LastResort, Controller: LastResort, Voter: Yes,

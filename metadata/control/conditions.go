@@ -27,6 +27,9 @@ func ConditionsOf(m *metadata.Image, b *metadata.BrokerInfo) (set condition.Set)
 	if _, ok := notes[unreachedKey]; ok && !b.Fenced {
 		set |= condition.Unreachable
 	}
+	if _, ok := notes[string(OnProbation)]; ok {
+		set |= condition.Probation
+	}
 	if _, ok := notes[string(ClockFarOff)]; ok {
 		set |= condition.ClockSkew
 	}

@@ -21,6 +21,7 @@ func withConditions(m *metadata.Image, id wire.BrokerID, set condition.Set) *met
 	causes := map[condition.Set]metadata.Record{
 		condition.Cordoned:      &metadata.ConfigRecord{Resource: ownResource(id), Name: config.CordonedLogDirs, Value: new("*")},
 		condition.DirectoryFull: note(notebook.FullDirectory.Key, "true"),
+		condition.Probation:     note(string(OnProbation), "{}"),
 		condition.ClockSkew:     note(string(ClockFarOff), "true"),
 		condition.NoBucket:      note(string(LacksBucket), "true"),
 		condition.Slow:          note(string(FarSlower), "{}"),

@@ -13,9 +13,10 @@ var (
 	unreachedNotes     = notebook.JSON[Unreached](notebook.Unreached)
 	startSettingsNotes = notebook.JSON[StartSettings](notebook.StartSettings)
 	slowNotes          = notebook.JSON[SlowNote](notebook.AsideForSlowness)
+	probationNotes     = notebook.JSON[SlowNote](notebook.Probation)
 	moveNotes          = notebook.JSON[moveNote](notebook.Move)
 
-	notesOfBrokers   = notebook.Set{unreachedNotes, slowNotes, startSettingsNotes, notebook.Successor, notebook.Spared}
+	notesOfBrokers   = notebook.Set{unreachedNotes, slowNotes, probationNotes, startSettingsNotes, notebook.Successor, notebook.Spared}
 	notesOfBalancer  = notebook.Set{moveNotes, notebook.Spared}
 	notesOfSchemaIDs = notebook.Set{notebook.ReservedSchemaID, notebook.SkippedSchemaID}
 )

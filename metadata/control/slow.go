@@ -16,16 +16,45 @@ import (
 // the ISRs that can spare it.
 var FarSlower = AsideReason(notebook.AsideForSlowness.Key)
 
-// SlowNote is the note of a broker that is set aside for being slow.
+// OnProbation says that the broker was slow again and again, and has kept up for a while since.
+var OnProbation = AsideReason(notebook.Probation.Key)
+
+// SlowNote is the note of a broker that is set aside for being slow, or is on probation after that.
 type SlowNote struct {
 	Slowness
 	Epoch    wire.BrokerEpoch `json:"epoch"`
 	Relapses int              `json:"relapses"`
+
+	// These are set from [metadata.LevelOfProbations] on.
+
+	// FollowerRelapses counts the last relapses in a row that came during a probation.
+	FollowerRelapses int `json:"followerRelapses,omitempty"`
+	// KeptUpMs is how much of its wait the broker has served, for the next controller.
+	KeptUpMs int64 `json:"keptUpMs,omitempty"`
 }
 
-// Probation returns for how long the broker must keep up before it returns.
-func (n SlowNote) Probation() time.Duration {
-	return firstProbation << min(max(n.Relapses, 0), maxRelapses)
+func doubledWait(relapses int) time.Duration {
+	return firstProbation << min(max(relapses, 0), maxRelapses)
+}
+
+// Probation returns for how long the broker must keep up before it leads again.
+func (n SlowNote) Probation() time.Duration { return doubledWait(n.Relapses) }
+
+// RejoinWait returns for how long the broker must keep up before it rejoins the ISRs. A broker that is
+// slow only as a leader harms nobody there. One that relapses as a follower delays producers each
+// time, so only such relapses double this wait.
+func (n SlowNote) RejoinWait(m *metadata.Image) time.Duration {
+	if m.Level() < metadata.LevelOfProbations {
+		return n.Probation()
+	}
+	return doubledWait(min(n.FollowerRelapses, n.Relapses))
+}
+
+func (n SlowNote) keptUp() time.Duration { return time.Duration(n.KeptUpMs) * time.Millisecond }
+
+func (n SlowNote) record(id wire.BrokerID, key string) *metadata.ConfigRecord {
+	text, _ := json.Marshal(n) // it has only numbers and text
+	return &metadata.ConfigRecord{Resource: brokerNotes(id), Name: key, Value: new(string(text))}
 }
 
 // SlowNoteOf returns the note of a broker, and whether it has one.
@@ -35,14 +64,24 @@ func SlowNoteOf(m *metadata.Image, id wire.BrokerID) (n SlowNote, isAside bool) 
 	return n, IsAside(m, id, FarSlower)
 }
 
+// ProbationOf is [SlowNoteOf] for a broker that may be in the ISRs again, and still waits to lead.
+func ProbationOf(m *metadata.Image, id wire.BrokerID) (n SlowNote, isOnProbation bool) {
+	n, _ = probationNotes.Read(m, brokerNotes(id).Name)
+	return n, IsAside(m, id, OnProbation)
+}
+
 // SetAsideSlow plans the note for a slow broker, and the elections that follow from it.
 func SetAsideSlow(m *metadata.Image, s SlowBroker) []metadata.Record {
 	b := m.Broker(s.Broker)
 	if m.Level() < metadata.LevelOfVitals || b == nil || !b.Live() || IsAside(m, s.Broker, FarSlower) {
 		return nil
 	}
-	text, _ := json.Marshal(SlowNote{s.Slowness, b.Epoch, returnsOf(m, s.Broker)}) // it has only numbers and text
-	return noteAndHandOver(m, s.Broker, string(FarSlower), string(text))
+	note := SlowNote{Slowness: s.Slowness, Epoch: b.Epoch, Relapses: returnsOf(m, s.Broker)}
+	if last, isOnProbation := ProbationOf(m, s.Broker); isOnProbation {
+		note.FollowerRelapses = last.FollowerRelapses + 1
+	}
+	r := note.record(s.Broker, string(FarSlower))
+	return append(removeNote(m, s.Broker, string(OnProbation)), noteAndHandOver(m, s.Broker, r.Name, *r.Value)...)
 }
 
 // ReturnSlow plans that a slow broker is not set aside any more. A note counts its returns, since the
@@ -50,10 +89,40 @@ func SetAsideSlow(m *metadata.Image, s SlowBroker) []metadata.Record {
 func ReturnSlow(m *metadata.Image, id wire.BrokerID) []metadata.Record {
 	records := removeNote(m, id, string(FarSlower))
 	if len(records) == 0 {
-		return nil
+		return removeNote(m, id, string(OnProbation))
 	}
 	count := strconv.Itoa(returnsOf(m, id) + 1)
 	return append(records, &metadata.ConfigRecord{Resource: brokerNotes(id), Name: notebook.Returns.Key, Value: &count})
+}
+
+// BeginProbation plans that a slow broker may rejoin the ISRs, and still leads only as a last resort.
+func BeginProbation(m *metadata.Image, id wire.BrokerID) []metadata.Record {
+	note, isAside := SlowNoteOf(m, id)
+	if !isAside || isUnreadable(m, id, string(FarSlower)) {
+		return nil
+	}
+	return append(ReturnSlow(m, id), note.record(id, string(OnProbation)))
+}
+
+// NoteKeptUp plans that the note of a slow broker, or of its probation, says for how long it has kept up.
+func NoteKeptUp(m *metadata.Image, id wire.BrokerID, keptUp time.Duration) []metadata.Record {
+	note, key := demotionOf(m, id)
+	if key == "" || isUnreadable(m, id, string(key)) {
+		return nil
+	}
+	note.KeptUpMs = keptUp.Milliseconds()
+	return []metadata.Record{note.record(id, string(key))}
+}
+
+// demotionOf returns a broker's note with the reason [FarSlower] or [OnProbation], or the reason "".
+func demotionOf(m *metadata.Image, id wire.BrokerID) (SlowNote, AsideReason) {
+	if note, ok := SlowNoteOf(m, id); ok {
+		return note, FarSlower
+	}
+	if note, ok := ProbationOf(m, id); ok {
+		return note, OnProbation
+	}
+	return SlowNote{}, ""
 }
 
 // ForgetReturns plans that a broker's next slowness is no relapse.

@@ -20,6 +20,8 @@ const (
 	relapseWindow  = time.Hour
 	// restartProbation holds instead after a restart, which is how an operator ends a repair.
 	restartProbation = 5 * time.Second
+	// keptUpStep is how much of a broker's probation a change of the controller can cost.
+	keptUpStep = 10 * time.Second
 	// A broker that becomes slow within inheritWindow after another one was set aside, and in the same
 	// way, has most likely got the trouble with the leaderships.
 	inheritWindow = 30 * time.Second
@@ -48,8 +50,12 @@ type SlowBroker struct {
 type TriageResult struct {
 	Slow    []SlowBroker
 	Returns []wire.BrokerID // brokers that are set aside, and are to return
-	Cured   []wire.BrokerID // brokers whose last return is so long ago that it is to be forgotten
-	// Sound has the brokers that keep up, and are not set aside.
+	// Rejoins has the brokers that are to rejoin the ISRs, and still wait to lead.
+	Rejoins []wire.BrokerID
+	// KeptUp has the times that are to be noted: see [NoteKeptUp].
+	KeptUp map[wire.BrokerID]time.Duration
+	Cured  []wire.BrokerID // brokers whose last return is so long ago that it is to be forgotten
+	// Sound has the brokers that keep up, and are not set aside as slow ones.
 	Sound []wire.BrokerID
 	// IsAlert says that a broker may be turning slow, so that the next vitals are wanted soon.
 	IsAlert bool
@@ -68,36 +74,56 @@ type patient struct {
 	slowSince    time.Time
 	hasInherited bool
 
-	asideSince   time.Time
-	note         SlowNote
-	keepsUpSince time.Time
-	returnedAt   time.Time // or when it was first seen
+	asideSince time.Time
+	note       SlowNote
+	reason     AsideReason   // FarSlower, OnProbation or ""
+	keptUp     time.Duration // since it was last slow
+	passedAt   time.Time     // the time of the last round, if that found it not slow
+	returnedAt time.Time     // or when it was first seen
 }
 
 // Judge is called with each round of vitals. They must be those of live brokers only.
 func (t *Triage) Judge(now time.Time, m *metadata.Image, all AllVitals, isEnabled bool) (r TriageResult) {
 	t.follow(now, m)
-	var recovering []wire.BrokerID
+	r.KeptUp = map[wire.BrokerID]time.Duration{}
+	var recovering []wire.BrokerID // demoted brokers that can make room for a slow one
 	asideCount := 0
+	healthyAside := 0 // of the brokers that are not in r.Sound
 	for _, id := range slices.Sorted(maps.Keys(t.brokers)) {
 		p, b := t.brokers[id], m.Broker(id)
-		if p.asideSince.IsZero() {
+		if p.reason != FarSlower {
 			t.examine(now, id, all, &r)
+		}
+		if p.reason == "" {
 			if now.Sub(p.returnedAt) >= relapseWindow && returnsOf(m, id) > 0 {
 				r.Cured = append(r.Cured, id)
 			}
 			continue
 		}
-		keepsUp := p.noteRecovery(now, b, all)
-		switch {
-		case !isEnabled, keepsUp && now.Sub(p.keepsUpSince) >= p.probation(b):
+		passes := p.noteRecovery(now, id, all)
+		isHealthy := passes && all.keepsUp(id)
+		if isHealthy && p.reason == FarSlower {
+			healthyAside++
+		}
+		if !isEnabled || passes && p.keptUp >= p.probation(b) {
 			r.Returns = append(r.Returns, id)
-		case b.Live():
-			asideCount++
-			r.WantsSyncs = r.WantsSyncs || p.note.Cause == SlowDisk
-			if keepsUp {
-				recovering = append(recovering, id)
-			}
+			continue
+		}
+		if passes && p.reason == FarSlower && p.keptUp >= p.note.RejoinWait(m) {
+			r.Rejoins = append(r.Rejoins, id)
+		}
+		if m.Level() >= metadata.LevelOfProbations && p.isNoteOutdated() {
+			r.KeptUp[id] = p.keptUp
+		}
+		// A broker that relapses during its probation takes its place in the count again below.
+		_, isSlow := all.slowness(id)
+		if !b.Live() || isSlow && p.reason == OnProbation {
+			continue
+		}
+		asideCount++
+		r.WantsSyncs = r.WantsSyncs || p.note.Cause == SlowDisk
+		if isHealthy || p.reason == OnProbation {
+			recovering = append(recovering, id)
 		}
 	}
 	for i := range r.Slow {
@@ -110,7 +136,7 @@ func (t *Triage) Judge(now time.Time, m *metadata.Image, all AllVitals, isEnable
 			s.Exemption = ExemptOff
 		case t.brokers[s.Broker].hasInherited:
 			s.Exemption = ExemptInherited
-		case 2*(len(r.Sound)+len(r.Returns)+len(recovering)) <= len(all):
+		case 2*(len(r.Sound)+healthyAside) <= len(all):
 			s.Exemption = ExemptNeeded
 		case room > 0:
 			asideCount++
@@ -135,21 +161,23 @@ func (t *Triage) follow(now time.Time, m *metadata.Image) {
 		if p == nil {
 			p = &patient{returnedAt: now}
 		}
-		switch note, isAside := SlowNoteOf(m, b.Broker); {
-		case isAside && t.brokers == nil: // an earlier controller has written the note, at an unknown time
-			p = &patient{asideSince: now.Add(-inheritWindow), note: note}
-		case isAside && p.asideSince.IsZero():
-			p = &patient{asideSince: now, note: note}
-		case !isAside && !p.asideSince.IsZero():
+		note, reason := demotionOf(m, b.Broker)
+		switch {
+		case reason != "" && t.brokers == nil: // an earlier controller has written the note, at an unknown time
+			p = &patient{asideSince: now.Add(-inheritWindow), keptUp: note.keptUp()}
+		case reason != "" && p.reason == "", reason == FarSlower && p.reason == OnProbation:
+			p = &patient{asideSince: now}
+		case reason == "" && p.reason != "":
 			p = &patient{returnedAt: now}
 		}
+		p.note, p.reason = note, reason
 		next[b.Broker] = p
 		return true
 	})
 	t.brokers = next
 }
 
-// examine adds a broker that is not set aside to r.Slow or r.Sound, unless it is between the two.
+// examine adds a broker that is not set aside as a slow one to r.Slow or r.Sound, unless it is between the two.
 func (t *Triage) examine(now time.Time, id wire.BrokerID, all AllVitals, r *TriageResult) {
 	p := t.brokers[id]
 	if _, hasAnswered := all[id]; !hasAnswered {
@@ -183,20 +211,27 @@ func (t *Triage) wasJustRelieved(now time.Time, all AllVitals, cause SlowCause) 
 	return false
 }
 
-// noteRecovery reports whether a broker that is set aside is seen to keep up. Silence does not
-// show that.
-func (p *patient) noteRecovery(now time.Time, b *metadata.BrokerInfo, all AllVitals) bool {
-	// A sole broker has no link to measure.
-	_, hasAnswered := all[b.Broker]
-	isMeasured := all.delayOf(b.Broker, p.note.Cause).isKnown() || len(all) == 1
-	if !hasAnswered || !isMeasured || !all.keepsUp(b.Broker) {
-		p.keepsUpSince = time.Time{}
+// noteRecovery reports whether a demoted broker is seen not to be slow, and counts that time. Only what
+// would demote a broker restarts the count. Silence proves nothing, so it only stops it.
+func (p *patient) noteRecovery(now time.Time, id wire.BrokerID, all AllVitals) (passes bool) {
+	slowness, isSlow := all.slowness(id)
+	if isSlow && !all.isBusiest(id, slowness.Cause) {
+		p.keptUp = 0
+	}
+	if isSlow || !all.canJudge(id, p.note.Cause) {
+		p.passedAt = time.Time{}
 		return false
 	}
-	if p.keepsUpSince.IsZero() {
-		p.keepsUpSince = now
+	if !p.passedAt.IsZero() {
+		p.keptUp += now.Sub(p.passedAt)
 	}
+	p.passedAt = now
 	return true
+}
+
+func (p *patient) isNoteOutdated() bool {
+	noted := p.note.keptUp()
+	return p.keptUp < noted || p.keptUp >= noted+keptUpStep
 }
 
 func (p *patient) probation(b *metadata.BrokerInfo) time.Duration {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -74,8 +75,27 @@ type ward struct {
 	now    time.Time
 }
 
-func newWard(t *testing.T) *ward {
-	return &ward{testState: newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfVitals)), now: time.Unix(1, 0)}
+func newWard(t *testing.T) *ward { return newWardAt(t, metadata.LevelOfVitals) }
+
+func newWardAt(t *testing.T, level int16) *ward {
+	return &ward{testState: newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(level)), now: time.Unix(1, 0)}
+}
+
+func (w *ward) wantConditions(want condition.Set) {
+	w.t.Helper()
+	if got := AllConditions(w.image())[1]; got != want {
+		w.t.Fatal("broker 1 has the conditions:", got, "want:", want)
+	}
+}
+
+// relapse makes broker 1 slow once more after some demotions that have ended.
+func (w *ward) relapse(earlier int) {
+	w.t.Helper()
+	for i := range earlier {
+		w.run(1, withSlowDisk(1), 1)
+		w.run(20<<i+2, allSound)
+	}
+	w.run(1, withSlowDisk(1), 1)
 }
 
 // run checks which brokers are set aside after some seconds.
@@ -84,6 +104,12 @@ func (w *ward) run(seconds int, all AllVitals, want ...wire.BrokerID) {
 	for range seconds {
 		w.now = w.now.Add(time.Second)
 		r := w.triage.Judge(w.now, w.image(), all, true)
+		for id, keptUp := range r.KeptUp {
+			w.commit(NoteKeptUp(w.image(), id, keptUp)...)
+		}
+		for _, id := range r.Rejoins {
+			w.commit(BeginProbation(w.image(), id)...)
+		}
 		for _, id := range r.Returns {
 			w.commit(ReturnSlow(w.image(), id)...)
 		}
@@ -118,6 +144,87 @@ func TestEachRelapseDoublesTheProbation(t *testing.T) {
 	w.run(3600, allSound)
 	w.run(1, withSlowDisk(1), 1)
 	w.run(21, allSound)
+}
+
+func TestOnlyWhatWouldDemoteRestartsTheWait(t *testing.T) {
+	for name, c := range map[string]struct {
+		all      AllVitals // for ten seconds, after ten in which the broker has kept up
+		wantLeft int       // seconds
+	}{
+		"two short pauses":        {vitalsWith(3, func(v []Vitals) { v[1].Process.Repeated = 150 }), 1},
+		"two slow syncs":          {vitalsWith(3, func(v []Vitals) { v[1].Disk.Repeated = 900 }), 1},
+		"a delay below the limit": {vitalsWith(3, func(v []Vitals) { v[1].Disk = steady(50) }), 1},
+		"silence":                 {AllVitals{2: allSound[2], 3: allSound[3]}, 12},
+		"too few slow values":     {vitalsWith(3, func(v []Vitals) { v[1].Disk = Delay{Seconds: 4, Last: 900, Repeated: 900} }), 12},
+		"it catches up":           {vitalsWith(3, func(v []Vitals) { v[1].Disk, v[1].WrittenBytes = steady(200), 100<<20 }), 12},
+		"slowness":                {withSlowDisk(1), 21},
+		"another slowness":        {vitalsWith(3, func(v []Vitals) { v[1].Process = steady(200) }), 21},
+	} {
+		for _, level := range []int16{metadata.LevelOfProbations - 1, metadata.LevelOfProbations} {
+			t.Run(fmt.Sprint(name, "/", level), func(t *testing.T) {
+				w := newWardAt(t, level)
+				w.relapse(0)
+				w.run(10, allSound, 1)
+				w.run(10, c.all, 1)
+				w.run(c.wantLeft-1, allSound, 1)
+				w.run(1, allSound)
+				w.wantConditions(0)
+			})
+		}
+	}
+}
+
+func TestABrokerRejoinsTheISRBeforeItLeads(t *testing.T) {
+	w := newWardAt(t, metadata.LevelOfProbations)
+	w.relapse(3)
+	w.run(20, allSound, 1)
+	w.run(1, allSound)
+	w.run(139, allSound)
+	w.wantConditions(condition.Probation)
+	w.run(1, allSound)
+	w.wantConditions(0)
+}
+
+func TestAFlappingFollowerDelaysProducersEverMoreRarely(t *testing.T) {
+	w := newWardAt(t, metadata.LevelOfProbations)
+	w.relapse(1)
+	for _, wait := range []int{20, 40, 80} {
+		w.run(wait, allSound, 1)
+		w.run(2, allSound)
+		w.wantConditions(condition.Probation)
+		w.run(1, withSlowDisk(1), 1)
+		w.wantConditions(condition.Slow)
+	}
+}
+
+func TestAProbationOutlastsItsControllers(t *testing.T) {
+	w := newWardAt(t, metadata.LevelOfProbations)
+	w.relapse(2)
+	runTerm := func(want ...wire.BrokerID) {
+		w.triage = Triage{}
+		w.run(11, allSound, want...)
+	}
+	runTerm(1)
+	w.run(1, withSlowDisk(1), 1) // the next controller must know of this too
+	runTerm(1)
+	for range 6 {
+		runTerm()
+		w.wantConditions(condition.Probation)
+	}
+	runTerm()
+	w.wantConditions(0)
+}
+
+func TestAProbationEndsForASlowBrokerOrByTheSetting(t *testing.T) {
+	w := newWardAt(t, metadata.LevelOfProbations)
+	w.relapse(2)
+	w.run(40, allSound)
+	w.wantConditions(condition.Probation)
+	if r := w.triage.Judge(w.now, w.image(), allSound, false); !slices.Equal(r.Returns, ids(1)) {
+		t.Errorf("with demotions turned off, %v return, want broker 1", r.Returns)
+	}
+	w.run(1, withSlowDisk(2), 2)
+	w.wantConditions(0)
 }
 
 func TestABrokerReturnsOnlyOnEvidence(t *testing.T) {

@@ -25,6 +25,9 @@ type Delay struct {
 	Repeated int64 `json:"Repeated"`
 }
 
+// LastingSeconds is how many values [Delay.Lasting] needs.
+const LastingSeconds = 5
+
 // isKnown reports whether enough was measured to say that the delay is short.
 func (d Delay) isKnown() bool { return d.Seconds >= 3 }
 
@@ -134,13 +137,28 @@ func (all AllVitals) slowness(id wire.BrokerID) (Slowness, bool) {
 	return Slowness{}, false
 }
 
-// keepsUp reports whether nothing shows that a broker is slower than the others. The margin is
-// smaller than that of slowness, so that a broker near the limit does not come and go.
+// keepsUp reports whether nothing shows that a broker is slower than the others. Two short pauses
+// are enough to fail this, so it only chooses the brokers on which the cluster relies.
 func (all AllVitals) keepsUp(id wire.BrokerID) bool {
-	return !slices.ContainsFunc(slowCauses, func(cause SlowCause) bool {
-		others, _ := all.delayOfOthers(id, cause)
-		return all.delayOf(id, cause).Repeated >= 2*others+FeltMs*4/5
-	})
+	return !slices.ContainsFunc(slowCauses, func(cause SlowCause) bool { return all.showsDelay(id, cause) })
+}
+
+func (all AllVitals) showsDelay(id wire.BrokerID, cause SlowCause) bool {
+	others, _ := all.delayOfOthers(id, cause)
+	return all.delayOf(id, cause).Repeated >= 2*others+FeltMs*4/5
+}
+
+// canJudge reports whether enough was measured that slowness would show, if a broker had this cause.
+func (all AllVitals) canJudge(id wire.BrokerID, cause SlowCause) bool {
+	if _, hasAnswered := all[id]; !hasAnswered {
+		return false
+	}
+	own := all.delayOf(id, cause)
+	if all.showsDelay(id, cause) {
+		_, areOthersKnown := all.delayOfOthers(id, cause)
+		return areOthersKnown && own.Seconds >= LastingSeconds
+	}
+	return own.isKnown() || len(all) == 1 // a sole broker has no link to measure
 }
 
 // Any machine bears this much work in a second.

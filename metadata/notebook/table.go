@@ -59,6 +59,8 @@ var (
 	FullReplicas = &Kind{Type: broker, Resource: "*", Key: "full.replicas"}
 	// AsideForSlowness is a control.SlowNote.
 	AsideForSlowness = &Kind{Type: broker, Resource: "*", Key: "aside.slow", Effect: "the broker stays set aside as a slow one"}
+	// Probation is a control.SlowNote too.
+	Probation = &Kind{Type: broker, Resource: "*", Key: "slow.probation", Effect: "the broker leads only what no other can"}
 	// Recall is the epoch in which the broker has asked that slow replicas rejoin before its shutdown.
 	Recall = &Kind{Type: broker, Resource: "*", Key: "aside.recall"}
 	// Returns counts how often in a row the broker has returned from that. Other text counts as 0.

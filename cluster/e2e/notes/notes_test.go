@@ -33,7 +33,7 @@ func TestEachUnreadableNoteIsReportedAndCanBeRepaired(t *testing.T) {
 		of                    metadata.ResourceType
 		resource, keys, value string
 	}{
-		{metadata.ResourceBrokerNotes, "1", "unreached successor spared settings aside.slow", ""},
+		{metadata.ResourceBrokerNotes, "1", "unreached successor spared settings aside.slow slow.probation", ""},
 		{metadata.ResourceGroupNotes, "g", "letters.groups", "[]"},
 		{metadata.ResourceRegistry, "", "reserved skipped", "7"},
 		{metadata.ResourceRegistry, "", "listen", "true"},

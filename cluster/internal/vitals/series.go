@@ -9,7 +9,7 @@ import (
 
 const (
 	windowSeconds  = 6
-	lastingSeconds = 5
+	lastingSeconds = control.LastingSeconds
 	// maxAge leaves room for seconds without a value, as while a packet is sent again and again.
 	maxAge = 2 * windowSeconds * time.Second
 	felt   = control.FeltMs * time.Millisecond

@@ -24,9 +24,11 @@ type BrokerNote struct {
 	Successor *int32    `json:"successor,omitempty"` // the new broker at its address
 	Slow      *SlowNote `json:"slow,omitempty"`      // it is set aside for being slow
 	Failure   string    `json:"failure,omitempty"`   // the error for which it has stopped
+	// ProbationLeftMs is for how much longer a broker that was slow must keep up before it leads again.
+	ProbationLeftMs int64 `json:"probationLeftMs,omitempty"`
 }
 
-// SlowNote says why a broker is set aside, and for how long it must keep up before it returns.
+// SlowNote says why a broker is set aside, and for how long it must keep up before it rejoins the ISRs.
 type SlowNote struct {
 	Cause       string `json:"cause"`
 	DelayMs     int64  `json:"delayMs"`

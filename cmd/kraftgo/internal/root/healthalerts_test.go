@@ -69,7 +69,7 @@ var exemptProblems = map[string][]string{
 		"protection-differs", "deny-avoidable", "setting-kept-by-node", "setting-kept-by-cluster", "mirror-risky-default", "topic-policy",
 	},
 	"a notice of normal work": {
-		"balancing", "partitions-moving",
+		"balancing", "partitions-moving", "broker-on-probation",
 	},
 	"a notice of clients that are served, though more slowly": {
 		"clients-wait", "fetch-sessions-fill-up",
