@@ -16,11 +16,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
 	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/storage/platform"
 )
 
@@ -447,26 +450,58 @@ func (a *testbed) disturb(all chaos.Faults, seconds int, afterFault func(n int))
 	}
 	schedule := chaos.AtRandom(a.random, names, len(a.nodes), 500*time.Millisecond)
 	counts := chaos.Run(a.t, chaos.Plan{Faults: all, Schedule: schedule, Duration: time.Duration(seconds) * time.Second, AfterRound: afterFault})
-	a.endDemotions()
+	a.awaitDemotions("rejoins the ISR", func(n admincall.BrokerNote) int64 {
+		if n.Slow == nil {
+			return 0
+		}
+		return n.Slow.ProbationMs
+	})
 	return counts
 }
 
-// endDemotions lets slow brokers rejoin the ISR. After several relapses, they would wait for minutes.
-func (a *testbed) endDemotions() {
+// awaitDemotions waits until no broker has a wait left, and changes nothing in the cluster for that.
+// Each wait must end within the time that the cluster has first announced, and half a minute.
+func (a *testbed) awaitDemotions(what string, waitMs func(admincall.BrokerNote) int64) {
+	const longestWait = 1280 * time.Second // the manual's 21 minutes
 	client := newMirrorClient(a.t, a.admin)
-	health, err := operate.NewClient(client).Health(a.t.Context())
-	a.t.Logf("the health after the last fault: %+v (%v)", health, err)
-	eventually(a.t, "demotions are turned off", func() error {
-		answers, err := kadm.NewClient(client).AlterBrokerConfigs(a.t.Context(), []kadm.AlterConfig{{Name: "cluster.slow.aside.enable", Value: new("false")}})
-		if err != nil {
-			return err
+	deadlines := map[int32]time.Time{}
+	for isWaiting := true; isWaiting; {
+		var notes []admincall.BrokerNote
+		eventually(a.t, "a broker reports the demotions", func() error {
+			request := kmsg.NewPtrDescribeClusterRequest()
+			admincall.BrokerNotes.Request.Set(&request.UnknownTags)
+			response, err := request.RequestWith(a.t.Context(), client)
+			if err != nil {
+				return err
+			}
+			notes, _ = admincall.BrokerNotes.Response.Get(&response.UnknownTags) // the field is absent without notes
+			return kerr.ErrorForCode(response.ErrorCode)
+		})
+		isWaiting = false
+		for _, n := range notes {
+			wait := time.Duration(waitMs(n)) * time.Millisecond
+			if wait == 0 {
+				continue
+			}
+			isWaiting = true
+			if deadlines[n.Broker].IsZero() {
+				a.t.Logf("broker %d %s when it has kept up for %s", n.Broker, what, wait)
+				deadlines[n.Broker] = time.Now().Add(min(wait, longestWait) + 30*time.Second)
+			}
+			if time.Now().After(deadlines[n.Broker]) {
+				health, err := operate.NewClient(client).Health(a.t.Context())
+				a.t.Fatalf("broker %d is still demoted; want that it %s in the announced time. The health is %+v (%v)", n.Broker, what, health, err)
+			}
 		}
-		return answers[0].Err
-	})
+		if isWaiting {
+			pauseFor(a.t, 500*time.Millisecond)
+		}
+	}
 }
 
 // Random faults occur one after the other, with pauses, while records are written. No acknowledged
-// record is lost, duplicated, moved or out of order. Within half a minute of the last fault, all
+// record is lost, duplicated, moved or out of order. Demotions end by themselves, in their
+// documented time. Within half a minute of the last fault, or of the end of a wait for the ISR, all
 // replicas are in sync and all partitions accept records again, and the replicas are equal at the
 // end. In compacted topics, no replica has a deleted key or an aborted record.
 //
@@ -528,6 +563,7 @@ func TestChaos(t *testing.T) {
 		t.Errorf("too few records were acknowledged to test anything: %d before the faults, %d during them, %d after them; want at least 1, %d and 1", ackedBefore, ackedUntilLastFault-ackedBefore, w.Acked()-ackedUntilLastFault, 10*seconds)
 	}
 	everything.StopOperator()
+	a.awaitDemotions("may lead", func(n admincall.BrokerNote) int64 { return n.ProbationLeftMs })
 	everything.Finish()
 	t.Logf("the workload has done: %v", everything.Counts())
 	checkRecords(t, w)
