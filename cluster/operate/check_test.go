@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // soundCluster returns the observations of three brokers of kraftgo, on machines and racks of their
@@ -154,6 +155,19 @@ func TestFormatDuration(t *testing.T) {
 	} {
 		if got := FormatDuration(d); got != want {
 			t.Errorf("%v: got %q, want %q", d, got, want)
+		}
+	}
+}
+
+func TestEachSettingThatMustBeEqualExistsAndIsCompared(t *testing.T) {
+	for _, name := range append([]string{config.BucketInterval, "broker.session.timeout.ms", "sasl.enabled.mechanisms"}, equalSettings...) {
+		if config.Lookup(config.Broker, name) == nil {
+			t.Errorf("%s is no setting of a broker", name)
+		}
+		var f findings
+		f.assessBrokers(&Observations{BrokerSettings: map[int32]map[string]string{1: {name: "1"}, 2: {name: "2"}}})
+		if !slices.ContainsFunc(f, func(p Problem) bool { return p.Kind == "settings-differ" }) {
+			t.Errorf("different values of %s give %v, want a finding", name, f)
 		}
 	}
 }

@@ -194,6 +194,8 @@ var beginsAtLevel = map[int16][]string{
 	},
 	7: {
 		"a feature level that release 0.6 does not support, so that no node can go back to it",
+		"fewer leaderships for a broker that cannot use the bucket of the backup, and a key rotation that replaces no object there",
+		"slow brokers that rejoin the ISRs before they lead again",
 	},
 }
 
