@@ -114,8 +114,9 @@ func (p *accessProbe) try(ctx context.Context, b *bucket.Bucket) error {
 	if err != nil || newest.Number == 0 {
 		return nil // there is nothing to read yet, or the health reports the unreadable note
 	}
-	// A new point proves that the bucket is still this cluster's. A former owner must not write there.
-	isOwn := p.lastPoint != 0 && p.lastPoint != newest.Number
+	// A new point without a problem since proves that the bucket is still this cluster's. A former
+	// owner must not write there.
+	isOwn := p.lastPoint != 0 && p.lastPoint != newest.Number && noted.problem == ""
 	p.lastPoint = newest.Number
 	ctx, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
