@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"container/list"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,10 +24,14 @@ type AbortedTransaction struct {
 }
 
 // txnIndex is the list of the aborted transactions whose marker is in one segment, ascending by
-// Last. It is read from the segment's .txnindex file when it is first needed. The first flush of an
-// entry creates that file.
+// Last. It is read from the segment's .txnindex file when it is needed, and [abortedCache] may
+// free it again. The first flush of an entry creates that file.
 type txnIndex struct {
 	slot fileSlot
+
+	// The lock of the abortedCache guards these two. cached is nil if the cache lacks the list.
+	cached      *list.Element
+	cachedBytes int
 
 	// mu is held while the entries are read from the file, or rebuilt from the log. It is not held
 	// while FlushAborted writes the file. Otherwise readers of aborted transactions, and appends of
@@ -37,14 +42,24 @@ type txnIndex struct {
 		entries     []AbortedEntry
 		written     int  // how many of the entries are in the file already
 		fileIsStale bool // the file may also have entries that are not in the list
+		// isPinned keeps the entries in memory: the segment gets appends, or its file is about to go.
+		isPinned bool
 	}
 }
 
-// loadAborted makes sure that the aborted transactions are in memory.
+// loadAborted reads or rebuilds the aborted transactions, unless they are in memory.
 func (s *Segment) loadAborted() error {
 	s.txns.mu.Lock()
 	defer s.txns.mu.Unlock()
 	return s.loadAbortedLocked()
+}
+
+// pinAborted sets whether the aborted transactions must stay in memory once they are loaded.
+func (s *Segment) pinAborted(isPinned bool) {
+	s.txns.mu.Lock()
+	defer s.txns.mu.Unlock()
+	s.txns.mu.isPinned = isPinned
+	s.dir.Files.aborted.touch(&s.txns)
 }
 
 // AbortedEntries returns a copy of the entries.
@@ -66,6 +81,7 @@ func (s *Segment) ReplaceAborted(entries []AbortedEntry) {
 // or lost, loadAbortedLocked rebuilds the entries from the log: if some were missing, consumers
 // would get the records of aborted transactions.
 func (s *Segment) loadAbortedLocked() error {
+	defer s.dir.Files.aborted.touch(&s.txns)
 	if s.txns.mu.loaded {
 		return nil
 	}
@@ -213,7 +229,13 @@ func (s *Segment) FlushIndexes(sealed bool) error {
 	if err := s.FlushAborted(); err != nil {
 		return err
 	}
-	return s.flushIndex(sealed)
+	if err := s.flushIndex(sealed); err != nil {
+		return err
+	}
+	if sealed {
+		s.pinAborted(false)
+	}
+	return nil
 }
 
 // FinishIndexes is called for the active segment when the log is closed. It adds the last entry to

@@ -22,6 +22,7 @@ type FileCache struct {
 	fsys      vfs.FS
 	capacity  int
 	isCrowded atomic.Bool // see IsCrowded
+	aborted   abortedCache
 
 	// mu is held while files are added or removed. The use of an open file does not need it.
 	mu struct {
@@ -45,6 +46,7 @@ func NewFileCache(fsys vfs.FS, capacity int) *FileCache {
 		capacity = DefaultOpenFiles
 	}
 	c := &FileCache{fsys: fsys, capacity: capacity}
+	c.aborted.maxBytes = maxCachedAbortedBytes
 	c.mu.inodes = map[vfs.FileID]*inode{}
 	return c
 }

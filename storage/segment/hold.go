@@ -15,6 +15,7 @@ func (s *Segment) Hold() (files []*File, err error) {
 	if err := s.ensureIndex(); err != nil && !IsDamage(err) {
 		return nil, err
 	}
+	s.pinAborted(true)
 	if err := s.loadAborted(); err != nil && !IsDamage(err) {
 		return nil, err
 	}

@@ -98,6 +98,7 @@ func (r *Replacement) Finish(end wire.Offset, aborted []AbortedEntry) error {
 	s.txns.mu.Lock()
 	s.txns.mu.entries, s.txns.mu.written = aborted, len(aborted)
 	s.txns.mu.Unlock()
+	s.pinAborted(false)
 	return r.out.Close()
 }
 

@@ -48,13 +48,14 @@ func (s *Segment) startIndexes() {
 	x.mu.inMemory, x.mu.maxTimestamp, x.mu.maxTimestampAt = true, wire.NoTimestamp, s.Base
 	x.mu.Unlock()
 	s.txns.mu.Lock()
-	s.txns.mu.loaded = true
+	s.txns.mu.loaded, s.txns.mu.isPinned = true, true
 	s.txns.mu.Unlock()
 }
 
 // PrepareAppend loads the indexes of a segment that existed when the log was opened, or that was
 // cut. An append needs them.
 func (s *Segment) PrepareAppend() error {
+	s.pinAborted(true)
 	// If the index of aborted transactions is lost, loadAborted reads the log to rebuild it. That
 	// is done now, because it takes longer once the segment has grown.
 	if err := s.loadAborted(); err != nil && !errors.Is(err, ErrCorrupt) {
