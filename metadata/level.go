@@ -260,6 +260,10 @@ const TieredByDefaultKey = "kraftgo.tiered.by.default"
 // LevelOfTopicPolicies is the lowest level at which every controller enforces the settings cluster.topic.policy.*.
 const LevelOfTopicPolicies int16 = 6
 
+// LevelOfLiveProducers is the lowest level at which a follower, and a row of the backup, get the ids
+// of the producers that a leader's log still knows.
+const LevelOfLiveProducers int16 = 7
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
@@ -131,11 +132,18 @@ func (l *Log) appendLeaderLocked(a *Append) (r Appended, code wire.ErrorCode, er
 // A leader epoch whose first batch follows a gap is assumed to start with the gap. [Receiver] takes
 // the start from the other log instead.
 func (l *Log) AppendAsFollower(batches []byte) (Appended, wire.ErrorCode, error) {
-	return l.appendCopied(batches, nil)
+	return l.appendCopied(batches, nil, nil)
 }
 
-// appendCopied is AppendAsFollower. epochs has the starts of the source's leader epochs, or is nil.
-func (l *Log) appendCopied(batches []byte, epochs []wire.EpochStart) (Appended, wire.ErrorCode, error) {
+// appendCopied is AppendAsFollower. epochs has the starts of the source's leader epochs, and live
+// its producers. Each may be nil.
+func (l *Log) appendCopied(batches []byte, epochs []wire.EpochStart, live *logcopy.LiveProducers) (Appended, wire.ErrorCode, error) {
+	return l.appendInSpans(batches, func(part []byte) (Appended, wire.ErrorCode, error) {
+		return l.appendCopiedSpan(part, epochs, live)
+	})
+}
+
+func (l *Log) appendCopiedSpan(batches []byte, epochs []wire.EpochStart, live *logcopy.LiveProducers) (Appended, wire.ErrorCode, error) {
 	if hidesEpochStart(batches, l.End(), epochs) {
 		l.syncing.Lock()
 		l.mu.Lock()
@@ -148,7 +156,7 @@ func (l *Log) appendCopied(batches []byte, epochs []wire.EpochStart) (Appended, 
 	} else {
 		l.mu.Lock()
 	}
-	r, code, err := l.appendFollowerLocked(batches, epochs)
+	r, code, err := l.appendFollowerLocked(batches, epochs, live)
 	mustSync := l.syncer.mustSyncLocked()
 	l.mu.Unlock()
 	// r.Bytes is above 0 even after an error, if some of the batches were written before the error.
@@ -158,7 +166,7 @@ func (l *Log) appendCopied(batches []byte, epochs []wire.EpochStart) (Appended, 
 	return r, code, err
 }
 
-func (l *Log) appendFollowerLocked(batches []byte, epochs []wire.EpochStart) (r Appended, code wire.ErrorCode, err error) {
+func (l *Log) appendFollowerLocked(batches []byte, epochs []wire.EpochStart, live *logcopy.LiveProducers) (r Appended, code wire.ErrorCode, err error) {
 	if err := l.checkWritableLocked(); err != nil {
 		return r, wire.ErrNone, err
 	}
@@ -190,10 +198,11 @@ func (l *Log) appendFollowerLocked(batches []byte, epochs []wire.EpochStart) (r 
 	for len(batches) > 0 {
 		n, chunkEnd := l.chunkLocked(batches)
 		l.mu.staging.reset()
-		l.stageFollowerLocked(batches[:n])
+		l.stageFollowerLocked(batches[:n], live)
 		if err := l.writeLocked(batches[:n], chunkEnd, false, epochs); err != nil {
 			return r, wire.ErrNone, err
 		}
+		l.inheritProducersLocked(live)
 		r.Bytes += n
 		r.Last = chunkEnd - 1
 		batches = batches[n:]
@@ -205,10 +214,10 @@ func (l *Log) appendFollowerLocked(batches []byte, epochs []wire.EpochStart) (r 
 // bytes, and the offset past them. There is at least one batch, even if that is too large.
 func (l *Log) chunkLocked(batches []byte) (int, wire.Offset) {
 	h, rest, _ := batch.Next(batches)
-	first, n, end := h.BaseOffset(), len(h), h.NextOffset()
+	n, end := len(h), h.NextOffset()
 	for len(rest) > 0 {
 		h, rest, _ = batch.Next(rest)
-		if n+len(h) > int(l.mu.options.SegmentBytes) || h.LastOffset()-first >= math.MaxInt32 {
+		if n+len(h) > int(l.mu.options.SegmentBytes) {
 			break
 		}
 		n, end = n+len(h), h.NextOffset()
@@ -217,9 +226,11 @@ func (l *Log) chunkLocked(batches []byte) (int, wire.Offset) {
 }
 
 // stageFollowerLocked stages the changes that the leader's batches make to the producers' state.
-func (l *Log) stageFollowerLocked(batches []byte) {
+func (l *Log) stageFollowerLocked(batches []byte, live *logcopy.LiveProducers) {
 	replicated := Append{Origin: fromLeader}
 	l.mu.producers.cleanedTo = l.CommittedBelow()
+	l.mu.producers.live = live
+	l.mu.producers.dropsMirrored = true
 	for rest := batches; len(rest) > 0; {
 		var h batch.Header
 		h, rest, _ = batch.Next(rest)
@@ -326,7 +337,7 @@ func (l *Log) segmentForAppendLocked(head batch.Header, size int, end wire.Offse
 		}
 	}
 	base := l.End()
-	if end-base > math.MaxInt32 {
+	if end-base > maxSegmentSpan {
 		base = head.BaseOffset() // the gap before the first batch is wider than a segment can be
 	}
 	return l.beginSegmentLocked(active, base)

@@ -12,7 +12,9 @@ import (
 // Without a snapshot, the next start reads all batches, and does not know when the
 // producers last wrote. If there are no producers and few records, the next start is as quick
 // without a snapshot. A checkpoint then writes none, since there may be thousands of such logs.
-func (l *Log) wantsSnapshotLocked() bool { return len(l.mu.producers.states) > 0 || !l.isSmallLocked() }
+func (l *Log) wantsSnapshotLocked() bool {
+	return len(l.mu.producers.states) > 0 || l.mu.producers.hasDropped || !l.isSmallLocked()
+}
 
 // isSmallLocked reports whether the log is so small that all its batches can be read
 // quickly.

@@ -57,6 +57,7 @@ type Log struct {
 	pin             atomic.Pointer[Pin]
 	tier            atomic.Pointer[Tier] // is stored before start rises to its end
 	remote          atomic.Pointer[Remote]
+	liveProducers   atomic.Pointer[logcopy.LiveProducers] // is stored with mu held, and says nothing from end on
 
 	// Each of these parts says which lock guards its fields.
 	syncer    syncer

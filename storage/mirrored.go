@@ -10,7 +10,8 @@ import (
 
 // AppendMirrored appends batches of another cluster with their offsets, as the leader in an epoch. It writes
 // this epoch into them, since the replicas find by the epochs where their logs diverge. Otherwise it is like
-// [Log.AppendAsFollower]. If the log does not end at end, it refuses with OFFSET_OUT_OF_RANGE.
+// [Log.AppendAsFollower]. The log keeps a producer of these batches only while its transaction is open.
+// If the log does not end at end, it refuses with OFFSET_OUT_OF_RANGE.
 func (l *Log) AppendMirrored(batches []byte, epoch wire.LeaderEpoch, end wire.Offset) (Appended, wire.ErrorCode, error) {
 	for rest := batches; len(rest) > 0; {
 		h, after, err := batch.Next(rest)
@@ -20,12 +21,20 @@ func (l *Log) AppendMirrored(batches []byte, epoch wire.LeaderEpoch, end wire.Of
 		h.SetLeaderEpoch(epoch)
 		rest = after
 	}
+	return l.appendInSpans(batches, func(part []byte) (Appended, wire.ErrorCode, error) {
+		r, code, err := l.appendMirroredSpan(part, end)
+		end = r.Last + 1
+		return r, code, err
+	})
+}
+
+func (l *Log) appendMirroredSpan(batches []byte, end wire.Offset) (Appended, wire.ErrorCode, error) {
 	l.mu.Lock()
 	if l.End() != end {
 		l.mu.Unlock()
 		return Appended{}, wire.ErrOffsetOutOfRange, nil
 	}
-	r, code, err := l.appendFollowerLocked(batches, nil)
+	r, code, err := l.appendFollowerLocked(batches, nil, nil)
 	mustSync := l.syncer.mustSyncLocked()
 	l.mu.Unlock()
 	if r.Bytes > 0 && mustSync {

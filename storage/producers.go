@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -151,10 +152,17 @@ type verification struct {
 	since             int64 // Unix milliseconds
 }
 
+// stagedProducer is the state of a producer after the staged batches.
+type stagedProducer struct {
+	producerState
+	// isObsolete says that the log needs the state only while a transaction is open.
+	isObsolete bool
+}
+
 // staging collects the changes that an append makes to producers and transactions. They are applied
 // after the batches were written. One staging is reused for all appends.
 type staging struct {
-	producers []producerState
+	producers []stagedProducer
 	begun     []openTransaction
 	completed []completedTransaction
 	marked    []wire.ProducerID // producers that got a marker
@@ -173,7 +181,15 @@ type producerTable struct {
 	// cleanedTo is that of the log, while batches are copied or read again. A batch below it opens
 	// no transaction: it is committed or empty, and compaction may have removed its marker.
 	cleanedTo wire.Offset
-	count     atomic.Int32 // of states and refused; it may be read without the lock
+	// live is that of the source while batches are copied, and the log's own while they are read again.
+	live *logcopy.LiveProducers
+	// dropsMirrored makes mirrored producers obsolete, since no batch is ever checked against theirs.
+	// No checksum covers the leader epoch that marks them, so it is set only if that is confirmed.
+	dropsMirrored bool
+	// hasDropped says that the log has batches of an obsolete producer. Only a snapshot keeps the
+	// next start from taking that for a live one.
+	hasDropped bool
+	count      atomic.Int32 // of states and refused; it may be read without the lock
 }
 
 // settle prepares the table, which has the state at an offset, for the batches from there on. Below
@@ -195,16 +211,16 @@ func (t *producerTable) reset() {
 
 // stageProducer returns the staged copy of a producer's state, and makes that copy if there is
 // none.
-func (t *producerTable) stageProducer(s *staging, id wire.ProducerID) *producerState {
+func (t *producerTable) stageProducer(s *staging, id wire.ProducerID) *stagedProducer {
 	for i := range s.producers {
 		if s.producers[i].id == id {
 			return &s.producers[i]
 		}
 	}
 	if p := t.states[id]; p != nil {
-		s.producers = append(s.producers, *p)
+		s.producers = append(s.producers, stagedProducer{producerState: *p})
 	} else {
-		s.producers = append(s.producers, newProducerState(id))
+		s.producers = append(s.producers, stagedProducer{producerState: newProducerState(id)})
 	}
 	return &s.producers[len(s.producers)-1]
 }
@@ -220,11 +236,12 @@ func (t *producerTable) stageBatch(s *staging, h batch.Header, first wire.Offset
 		leaderEpoch = h.LeaderEpoch()
 	}
 	if p.isMirrored && !leaderEpoch.IsMirrored() && p.transactionStart == noOffset {
-		*p = newProducerState(p.id)
+		p.producerState = newProducerState(p.id)
 	}
 	p.isMirrored = leaderEpoch.IsMirrored()
+	p.isObsolete = a.Origin == fromLeader && (p.isMirrored && t.dropsMirrored || t.live.HasExpired(p.id, first))
 	if h.Control() {
-		return earlier, false, stageMarker(s, p, h, first, a)
+		return earlier, false, stageMarker(s, &p.producerState, h, first, a)
 	}
 	epoch := h.ProducerEpoch()
 	if a.Origin == FromClient {
@@ -303,6 +320,12 @@ func stageMarker(s *staging, p *producerState, h batch.Header, offset wire.Offse
 func (t *producerTable) applyStaged(s *staging, nowMs int64) {
 	for i := range s.producers {
 		staged := &s.producers[i]
+		if staged.isObsolete && staged.transactionStart == noOffset {
+			delete(t.states, staged.id)
+			t.hasDropped = true
+			t.recount()
+			continue
+		}
 		staged.wroteAt = nowMs
 		p := t.states[staged.id]
 		if p == nil {
@@ -313,7 +336,7 @@ func (t *producerTable) applyStaged(s *staging, nowMs int64) {
 			t.states[staged.id] = p
 			t.recount()
 		}
-		*p = *staged
+		*p = staged.producerState
 	}
 	for _, b := range s.begun {
 		delete(t.verifying, b.id)
@@ -322,7 +345,7 @@ func (t *producerTable) applyStaged(s *staging, nowMs int64) {
 		// If the producer uses a new epoch for each transaction, this marker may end the previous
 		// transaction after the verification of the next one has begun. That verification then
 		// stays.
-		if v := t.verifying[id]; v != nil && (!v.supportsEpochBump || t.states[id].epoch > v.epoch) {
+		if v := t.verifying[id]; v != nil && (!v.supportsEpochBump || t.states[id] == nil || t.states[id].epoch > v.epoch) {
 			delete(t.verifying, id)
 		}
 	}
@@ -345,16 +368,17 @@ func (t *producerTable) startVerification(id wire.ProducerID, epoch wire.Produce
 
 // expire forgets the producers that have written nothing for afterMs milliseconds and have no open
 // transaction. It also forgets the verifications that were started at least afterMs milliseconds
-// ago.
+// ago. It reports whether it has forgotten a producer.
 //
 // Kafka compares the timestamps of the producers' records instead. So Kafka forgets a producer of
 // records with old timestamps within minutes. If that producer then retries a batch, Kafka does not
 // recognise the duplicate, and appends the batch a second time.
-func (t *producerTable) expire(nowMs, afterMs int64) {
+func (t *producerTable) expire(nowMs, afterMs int64) (hasForgotten bool) {
 	for id, p := range t.states {
 		p.date(nowMs)
 		if p.expired(nowMs, afterMs) {
 			delete(t.states, id)
+			hasForgotten = true
 		}
 	}
 	t.expireRefused(nowMs)
@@ -364,6 +388,7 @@ func (t *producerTable) expire(nowMs, afterMs int64) {
 			delete(t.verifying, id)
 		}
 	}
+	return hasForgotten
 }
 
 func (p *producerState) expired(nowMs, afterMs int64) bool {

@@ -53,11 +53,10 @@ func (r Receiver) Apply(d logcopy.Decision, batches []byte, source *logcopy.Desc
 	if len(batches) == 0 {
 		return nil
 	}
-	var epochs []wire.EpochStart
-	if source != nil {
-		epochs = source.Epochs
+	if source == nil {
+		source = &logcopy.Description{}
 	}
-	_, code, err := r.Log.appendCopied(batches, epochs)
+	_, code, err := r.Log.appendCopied(batches, source.Epochs, source.Producers)
 	if err == nil && code != wire.ErrNone {
 		err = fmt.Errorf("%w: the batches cannot follow offset %d of %s: %w", ErrCorrupt, r.Log.End(), r.Log.config.Dir, code)
 	}

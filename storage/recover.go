@@ -51,8 +51,15 @@ func (v *recovery) recoverLocked() error {
 	for i := first; i < len(segments); i++ {
 		s := segments[i]
 		if i > first && s.Base > v.next && s.Base > v.point && !v.damaged {
-			cutAt, at = i-1, segment.Boundary{Offset: v.next, Position: segments[i-1].Size()} // the records between the two segments are lost
-			break
+			isWhole, err := v.followsWideGap(s.Segment)
+			if err != nil {
+				return err
+			}
+			if !isWhole { // the records between the two segments are lost
+				cutAt, at = i-1, segment.Boundary{Offset: v.next, Position: segments[i-1].Size()}
+				break
+			}
+			v.assignEpochsBefore(s.Base)
 		}
 		v.isSealed = i < len(segments)-1
 		validEnd, err := v.recoverSegment(s.Segment)

@@ -76,7 +76,12 @@ func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset, namesAtOpen []st
 			}
 		}
 	}
-	return l.replayLocked(from, end, indexFrom)
+	l.mu.producers.live = l.liveProducers.Load()
+	if err := l.replayLocked(from, end, indexFrom); err != nil {
+		return err
+	}
+	l.publishProducersLocked()
+	return nil
 }
 
 // replayLocked applies the batches of idempotent producers in [from, end) to the producers and the
@@ -85,6 +90,7 @@ func (l *Log) reloadProducersLocked(end, indexFrom wire.Offset, namesAtOpen []st
 func (l *Log) replayLocked(from, end, indexFrom wire.Offset) error {
 	now, wasDamaged := producerStamp(l.config.agreedTime()), l.suspect.damagedAt != noOffset
 	isComplete, err := l.visitBatchesLocked(from, end, func(s *logSegment, h batch.Header) (err error) {
+		l.mu.producers.dropsMirrored = h.LeaderEpoch().IsMirrored() && l.EpochAt(h.BaseOffset()).IsMirrored()
 		for _, e := range replayBatch(&l.mu.producers, &l.transactions, &l.mu.staging, h, now) {
 			if e.Last >= indexFrom {
 				err = errors.Join(err, s.AddAborted(e))

@@ -159,7 +159,9 @@ func (l *Log) retain(highWatermark, trimmedTo wire.Offset) (int, error) {
 		return 0, err
 	}
 	if now, isAgreed := l.config.agreedTime(); isAgreed {
-		l.mu.producers.expire(now.UnixMilli(), l.mu.options.ProducerIDExpiration.Milliseconds())
+		if hasForgotten := l.mu.producers.expire(now.UnixMilli(), l.mu.options.ProducerIDExpiration.Milliseconds()); hasForgotten {
+			l.publishProducersLocked()
+		}
 	}
 	// A damaged log refuses appends, so it does not grow. Its records are kept, so that the offset
 	// of the damage stays valid for Accept.

@@ -228,6 +228,7 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) e
 	l.syncer.forgetAllLocked()
 	l.epochs.cutEnd(0)
 	l.mu.producers.reset()
+	l.liveProducers.Store(nil)
 	l.transactions.reset()
 	l.snapshots.resetLocked(offset)
 	if !l.mu.dirMade {

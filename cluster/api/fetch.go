@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -416,6 +417,10 @@ func (f *fetch) readRecords(o *fetched, t *replica.FetchTarget, maxBytes int, li
 	switch log := o.partition.Log(); {
 	case f.describesLogs:
 		slice, code, err = storage.Source{Log: log}.Read(t.Offset, maxBytes, limit, minOneBatch, &f.description)
+		live := storage.Source{Log: log}.LiveProducers(t.Offset)
+		if live != nil && f.broker.Controller.Image().Level() >= metadata.LevelOfLiveProducers {
+			f.description.Producers = live
+		}
 		// Without records, a follower needs the description only to learn a higher RemovedBelow.
 		if removed := f.description.RemovedBelow; err == nil && code == wire.ErrNone && (slice.Len() > 0 || removed > t.RemovedBelow && removed <= t.Offset) {
 			start := len(f.descriptions)

@@ -195,6 +195,7 @@ func (f *filling) openReplicas() error {
 
 // Receive appends batches that were read for a row to a log.
 func Receive(log *storage.Log, row *bucket.Row, batches []byte) error {
+	source := &logcopy.Description{Producers: row.LiveProducers()}
 	for len(batches) > 0 {
 		size := batch.Header(batches).Size()
 		for size < len(batches) && size < portionBytes { // the batches of one append go into one segment
@@ -205,7 +206,7 @@ func Receive(log *storage.Log, row *bucket.Row, batches []byte) error {
 			own := row.End.Compaction
 			decision = logcopy.Decision{Kind: logcopy.Begin, Offset: min(row.Chain.Start, batch.Header(batches).BaseOffset()), Compaction: own, MustStore: max(own.CleanedTo, own.RemovedBelow) > 0}
 		}
-		if err := (storage.Receiver{Log: log}).Apply(decision, batches[:size], nil); err != nil {
+		if err := (storage.Receiver{Log: log}).Apply(decision, batches[:size], source); err != nil {
 			return err
 		}
 		batches = batches[size:]

@@ -38,6 +38,7 @@ type round struct {
 	packBy     time.Time     // after it, no further log is begun
 	spacing    time.Duration // between the first packs
 	untaken    []backupstatus.GivenUp
+	level      int16 // the cluster's feature level
 
 	mu       sync.Mutex // is held during a step
 	done     step       // the last step after the preparation
@@ -197,6 +198,11 @@ func (r *round) upload(ctx context.Context) (a response, err error) {
 			a.GivenUp = append(a.GivenUp, describeGivenUp(c.partition, r.number-1))
 		}
 		row.IsTiered = c.isTiered
+		// After an error, the row may have batches that this log has never had.
+		row.Producers = ""
+		if err == nil && row.Chain.ID != 0 && r.level >= metadata.LevelOfLiveProducers {
+			row.SetProducers(storage.Source{Log: c.partition.Log()}.LiveProducers(row.Chain.Start))
+		}
 		rows = append(rows, row)
 	}
 	a.Rows = bucket.AppendRows(nil, rows)

@@ -196,6 +196,7 @@ var beginsAtLevel = map[int16][]string{
 		"a feature level that release 0.6 does not support, so that no node can go back to it",
 		"fewer leaderships for a broker that cannot use the bucket of the backup, and a key rotation that replaces no object there",
 		"slow brokers that rejoin the ISRs before they lead again",
+		"new replicas and restores that remember only the producers which have not expired",
 	},
 }
 

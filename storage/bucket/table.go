@@ -61,6 +61,22 @@ type Row struct {
 	Next Chain
 	// IsTiered says that replicas may give up what the chain has, so its pieces may be the only copy.
 	IsTiered bool
+	// Producers is the encoded [logcopy.LiveProducers] of the log up to End, from level 7 on. It may be empty.
+	Producers string
+}
+
+// maxProducerRanges is low, since most points write all rows again.
+const maxProducerRanges = 64
+
+// SetProducers sets Producers for the present End. live may be nil.
+func (r *Row) SetProducers(live *logcopy.LiveProducers) {
+	r.Producers = string(live.UpTo(r.End.Offset).Coarsened(maxProducerRanges).AppendTo(nil))
+}
+
+// LiveProducers returns the producers that a log which is filled from the row has to remember, or nil for all.
+func (r *Row) LiveProducers() *logcopy.LiveProducers {
+	reader := wire.NewReader([]byte(r.Producers))
+	return logcopy.ReadLiveProducers(&reader)
 }
 
 // Offsets returns how many offsets there are between the start and the end.
@@ -114,6 +130,12 @@ func readChain(r *wire.Reader) (c Chain) {
 // minRowBytes is the size of the shortest row.
 const minRowBytes = 16 + 2 + 8 + 5 + 1 + 8 + 1
 
+// The flags at the end of a row.
+const (
+	rowIsTiered     = 1
+	rowHasProducers = 2
+)
+
 // AppendRows appends rows in the form of a table.
 func AppendRows(b []byte, rows []Row) []byte {
 	b = wire.AppendArrayLength(b, len(rows), true)
@@ -121,7 +143,11 @@ func AppendRows(b []byte, rows []Row) []byte {
 		r := &rows[i]
 		b = wire.AppendUUID(b, wire.UUID(r.Partition.Topic))
 		b = wire.AppendVarlong(wire.AppendVarlong(b, int64(r.Partition.Partition)), int64(r.Epoch))
-		b = wire.AppendVarlong(r.Next.appendTo(wire.AppendVarlong(r.End.appendTo(r.Chain.appendTo(b)), r.PacksFrom)), flag(r.IsTiered))
+		b = r.Next.appendTo(wire.AppendVarlong(r.End.appendTo(r.Chain.appendTo(b)), r.PacksFrom))
+		b = wire.AppendVarlong(b, rowIsTiered*flag(r.IsTiered)|rowHasProducers*flag(r.Producers != ""))
+		if r.Producers != "" {
+			b = wire.AppendBytes(b, []byte(r.Producers), true)
+		}
 	}
 	return b
 }
@@ -130,10 +156,16 @@ func AppendRows(b []byte, rows []Row) []byte {
 func DecodeRows(b []byte) (rows []Row, err error) {
 	r := wire.NewReader(b)
 	for n := r.ArrayLength(true, false, minRowBytes); n > 0 && r.Err() == nil; n-- {
-		rows = append(rows, Row{
+		row := Row{
 			Partition: wire.TopicIDPartition{Topic: wire.TopicID(r.UUID()), Partition: wire.Partition(r.Varlong())}, Epoch: readEpoch(&r),
-			Chain: readChain(&r), End: readMark(&r), PacksFrom: r.Varlong(), Next: readChain(&r), IsTiered: r.Varlong() != 0,
-		})
+			Chain: readChain(&r), End: readMark(&r), PacksFrom: r.Varlong(), Next: readChain(&r),
+		}
+		flags := r.Varlong()
+		row.IsTiered = flags&rowIsTiered != 0
+		if flags&rowHasProducers != 0 {
+			row.Producers = string(r.Bytes(true))
+		}
+		rows = append(rows, row)
 	}
 	if r.Err() != nil || r.Remaining() > 0 {
 		return nil, fmt.Errorf("%w: it is not a table", ErrDamaged)

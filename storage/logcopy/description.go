@@ -25,6 +25,8 @@ type Description struct {
 	// Epochs has the starts of the source's leader epochs in ascending order, from the epoch at the
 	// beginning of the part on. It may be empty if the part is.
 	Epochs []wire.EpochStart
+	// Producers may be nil. Brokers send it only from level 7 on.
+	Producers *LiveProducers
 }
 
 // EpochAt returns the leader epoch of the source's record at an offset, or NoLeaderEpoch if the
@@ -60,7 +62,7 @@ func (d *Description) AppendTo(b []byte) []byte {
 	for _, e := range d.Epochs {
 		b = wire.AppendVarlong(wire.AppendVarlong(b, int64(e.Epoch)), int64(e.Start))
 	}
-	return b
+	return d.Producers.AppendTo(b)
 }
 
 // Decode reads what AppendTo has written. It reuses the memory of d.Epochs.
@@ -76,6 +78,7 @@ func (d *Description) Decode(b []byte) error {
 		}
 		d.Epochs = append(d.Epochs, e)
 	}
+	d.Producers = ReadLiveProducers(&r)
 	if r.Err() == nil && (r.Remaining() > 0 || min(d.Start, d.Next, d.CleanedTo, d.RemovedBelow) < 0) {
 		r.Fail("a negative offset, or %d bytes left over", r.Remaining())
 	}

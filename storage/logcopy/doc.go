@@ -35,6 +35,12 @@
 // For rule 5, followers report their CleanedTo with their fetches, and the leader returns RemovedBelow
 // in the description.
 //
+// # Producers
+//
+// A copy learns its producers from the batches, which do not show which of them have expired. So the
+// description also has the source's [LiveProducers], and the receiver keeps any other producer only
+// while its transaction is open.
+//
 // # What if
 //
 //   - the source sends no description, as before level 3 of kraftgo.version: the receiver cannot

@@ -75,6 +75,7 @@ func (c *copier) read(upTo wire.Offset) (isInRange bool, _ error) {
 	if _, err := records.ReadInto(c.portion); err != nil {
 		return false, err
 	}
+	c.description.Producers = storage.Source{Log: c.source}.LiveProducers(from)
 	return true, storage.CheckCopied(c.portion, from, &c.description)
 }
 

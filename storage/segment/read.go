@@ -3,6 +3,7 @@ package segment
 import (
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"math"
 )
 
 // Range is a range of whole batches in the .log file of a segment.
@@ -75,6 +76,9 @@ func (s *Segment) findRange(f *File, from wire.Offset, maxBytes int, upTo wire.O
 func (s *Segment) positionOf(f *File, o wire.Offset, size int64) (int64, error) {
 	if o <= s.Base {
 		return 0, nil
+	}
+	if o-s.Base > math.MaxInt32 { // in the gap after the segment
+		return size, nil
 	}
 	relative := s.relative(o)
 	if p, ok := s.index.recentAt(relative); ok && p < size {
@@ -156,7 +160,7 @@ func (s *Segment) setCursor(o wire.Offset, position int64, cuts uint32) {
 	}
 	defer s.settingCursor.Unlock()
 	if s.cuts.Load() == cuts {
-		s.cursor.Store(uint64(uint32(s.relative(o)))<<32 | uint64(uint32(position)))
+		s.cursor.Store(uint64(o-s.Base)<<32 | uint64(uint32(position)))
 	}
 }
 
@@ -173,7 +177,7 @@ func (s *Segment) forgetCursor() {
 // cursorAt returns the position of the batch that starts at o, if the last read ended there.
 func (s *Segment) cursorAt(o wire.Offset) (int64, bool) {
 	c := s.cursor.Load()
-	if c != 0 && uint32(c>>32) == uint32(s.relative(o)) {
+	if c != 0 && wire.Offset(c>>32) == o-s.Base {
 		return int64(uint32(c)), true
 	}
 	return 0, false

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -74,7 +75,11 @@ func (s *Segment) SetSize(size int64) { s.size.Store(size) }
 // SetEnd sets the offset past the last record. It is called only before the segment has readers.
 func (s *Segment) SetEnd(end wire.Offset) { s.end.Store(int64(end)) }
 
-func (s *Segment) relative(o wire.Offset) int32 { return int32(o - s.Base) }
+// relative returns an offset as the indexes have it, or the nearest value. In a compacted log, the
+// gap before or after a segment can be wider than 32 bits.
+func (s *Segment) relative(o wire.Offset) int32 {
+	return int32(max(math.MinInt32, min(o-s.Base, math.MaxInt32)))
+}
 
 func (s *Segment) absolute(relative int32) wire.Offset { return s.Base + wire.Offset(uint32(relative)) }
 
