@@ -43,6 +43,8 @@ type controller struct {
 	rowsOf    bucket.PointName   // the point that rows is of
 	isAdopted bool               // rows are not those of that point
 	oldPoints []bucket.PointName // the first ones after the horizon
+	// nextProofAt is when provenHorizon may list the points again.
+	nextProofAt time.Time
 
 	forgotten  bucket.PointName // that the next point adopts after a recovery; zero: none
 	keptWindow time.Duration    // of the cluster, for the next point

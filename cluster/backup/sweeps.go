@@ -27,7 +27,38 @@ func (c *controller) nextHorizon(ctx context.Context, parent *bucket.Point, now 
 			return horizon
 		}
 	}
-	return bucket.NextHorizon(parent, c.oldPoints, now, c.keptWindow)
+	horizon := bucket.NextHorizon(parent, c.oldPoints, now, c.keptWindow)
+	// The horizon may pass only a few points by the clock alone, so it can be far behind.
+	isBehind := now.Sub(horizon.At()) > c.keptWindow+c.keptWindow/horizonSlack+c.interval
+	if isBehind && horizon != parent.Horizon && time.Now().After(c.nextProofAt) {
+		c.nextProofAt = time.Now().Add(min(sweepDelay, c.keptWindow/horizonSlack))
+		if proven := c.provenHorizon(ctx, parent, now); proven.Number > horizon.Number {
+			return proven
+		}
+	}
+	return horizon
+}
+
+// horizonSlack gives the part of the window by which the horizon may lag before the controller lists
+// the points of a whole window to move it further.
+const horizonSlack = 16
+
+// provenHorizon returns [bucket.ProvenHorizon], or the parent's horizon if the points cannot be listed.
+func (c *controller) provenHorizon(ctx context.Context, parent *bucket.Point, now time.Time) bucket.PointName {
+	ctx, cancel := context.WithTimeout(ctx, 3*requestLimit)
+	defer cancel()
+	// More points are needed if the interval was shorter than it is now.
+	for count := 2 + int64((c.keptWindow+c.keptWindow/horizonSlack)/c.interval); ; count *= 4 {
+		from := max(parent.Name.Number-count, parent.Horizon.Number)
+		recent, err := c.bucket.ListPoints(ctx, from, 0)
+		if err != nil {
+			return parent.Horizon
+		}
+		horizon, isProven := bucket.ProvenHorizon(parent, recent, now, c.keptWindow, c.interval)
+		if isProven || from == parent.Horizon.Number {
+			return horizon
+		}
+	}
 }
 
 // followsGap reports whether the parent of a point is gone. That a listing lacks it is no proof.

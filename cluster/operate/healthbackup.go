@@ -101,6 +101,9 @@ func (h *Health) assessBackup(byBroker map[int32]backupstatus.Status) {
 		name := escape.Line(marks[0].Name)
 		h.Notes = append(h.Notes, Problem{Kind: BackupHeld, Severity: Note, Broker: NoBroker, Text: "the mark " + name + " is older than the window of the backup, so the bucket only grows",
 			Next: "'kraftgo bucket unmark " + escape.Argument(marks[0].Name) + "' lets old points go"})
+	} else if status.KeepsOldPoints() {
+		h.Notes = append(h.Notes, Problem{Kind: BackupNotSwept, Severity: Note, Broker: NoBroker, Text: "the backup keeps restore points that are older than twice its window",
+			Next: "after an outage or clock skew, they go within one window. Otherwise check that the controller may list the bucket, and that it takes consistent restore points"})
 	}
 	h.assessGivenUp(status.GivenUp)
 	if status.IsOffSinceRestore {

@@ -86,3 +86,30 @@ func TestAControllerWithoutABucketIsReported(t *testing.T) {
 		h.awaitHealth("the controller is broker 1, and it was started without a bucket")
 	})
 }
+
+func TestOldPointsGoSoonAfterTheirMark(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		h.startNodes()
+		h.awaitExactPoint()
+		client := h.newClient()
+		defer client.Close()
+		status := func() backupstatus.Status {
+			s, err := operate.NewClient(client).BackupStatus(context.Background())
+			h.must(err)
+			return s
+		}
+		_, err := operate.NewClient(client).MarkPoint(context.Background(), "old")
+		h.must(err)
+		h.pause(5 * historyWindow)
+		if s := status(); s.Oldest.Number != s.Marks[0].Number {
+			h.addFailure("the oldest point is %d, want the marked point %d", s.Oldest.Number, s.Marks[0].Number)
+		}
+		err = operate.NewClient(client).UnmarkPoint(context.Background(), "old")
+		h.must(err)
+		h.pause(historyWindow / 4)
+		s := status()
+		if age := s.Now.Sub(s.Oldest.Time); age < historyWindow || age > historyWindow*5/4 {
+			h.addFailure("the oldest point is %s old, want a little more than the window of %s", age, historyWindow)
+		}
+	})
+}

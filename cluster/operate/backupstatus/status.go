@@ -67,6 +67,15 @@ func Merge(byBroker map[int32]Status) Status {
 	return merged
 }
 
+// KeepsOldPoints reports whether the points reach back more than two windows. Less than that
+// is usual after a pause between points.
+func (s *Status) KeepsOldPoints() bool {
+	if s.Oldest == nil || s.Newest == nil {
+		return false
+	}
+	return s.Newest.Time.Sub(s.Oldest.Time).Milliseconds() > 2*(s.WindowMs+s.IntervalMs)
+}
+
 // Upkeep has the results of the controller's checks and sweeps. It is empty below level 5 of kraftgo.version.
 type Upkeep struct {
 	// Checked is the last point after which a check could read all that it tried; number 0: there is none.
