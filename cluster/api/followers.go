@@ -65,11 +65,14 @@ func (f *Followers) registerWait(session, epoch int32, w *replica.FetchWait) boo
 	defer f.mu.Unlock()
 	f.lastWaits[session] = lastWait{epoch, w}
 	nudgedEpoch, ok := f.nudged[session]
-	if ok && nudgedEpoch < epoch {
+	if ok && isEarlierEpoch(nudgedEpoch, epoch) {
 		delete(f.nudged, session)
 	}
 	return !ok || nudgedEpoch != epoch
 }
+
+// isEarlierEpoch compares two epochs of a session, which go on at 1 after the largest int32.
+func isEarlierEpoch(a, b int32) bool { return a != b && (b-a)&math.MaxInt32 < math.MaxInt32/2 }
 
 // Nudge ends the wait of a fetch, so that the response is sent at once. If the fetch does not wait
 // yet, it will not begin to. The fetch is given by its session id and session epoch.
@@ -82,7 +85,9 @@ func (f *Followers) Nudge(session, epoch int32) {
 		// timeout.
 		clear(f.nudged)
 	}
-	f.nudged[session] = max(epoch, f.nudged[session]) // the calls may arrive out of order
+	if known, ok := f.nudged[session]; !ok || isEarlierEpoch(known, epoch) { // the calls may arrive out of order
+		f.nudged[session] = epoch
+	}
 	f.mu.Unlock()
 	if last.wait != nil && last.sessionEpoch == epoch {
 		last.wait.Cancel()

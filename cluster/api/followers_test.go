@@ -1,6 +1,7 @@
 package api
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -53,5 +54,16 @@ func TestSessionsOfBrokenConnectionsAreDropped(t *testing.T) {
 	}
 	if len(f.lastWaits) > 10 || len(f.nudged) > 10 {
 		t.Errorf("%d waits and %d nudged sessions remain, want at most 10 of each", len(f.lastWaits), len(f.nudged))
+	}
+}
+
+func TestANudgeWorksAfterTheSessionEpochHasWrapped(t *testing.T) {
+	const session = 7
+	f := NewFollowers()
+	for _, epoch := range []int32{math.MaxInt32, 1} {
+		f.Nudge(session, epoch)
+		if mayWait := f.registerWait(session, epoch, nil); mayWait {
+			t.Errorf("the fetch with epoch %d waits after its nudge, want a response at once", epoch)
+		}
 	}
 }
