@@ -120,6 +120,8 @@ func (n *Node) serve() error {
 // newHandlers returns the handlers of client requests. The caller sets their Authorizer.
 func (n *Node) newHandlers() *api.Broker {
 	agent, id := n.agent.Load(), n.dir.Broker
+	followers := api.NewFollowers()
+	followers.Sessions.FirstEpoch = n.testHooks.FirstSessionEpoch
 	return &api.Broker{
 		ID: id, Build: n.config.Build.String(), Log: n.log, Controller: n.controlPlane.controller, Supervisor: n.controlPlane.supervisor, Cluster: n.clusterView(),
 		ProducerIDs:   n.coordinators.producerIDs,
@@ -133,7 +135,7 @@ func (n *Node) newHandlers() *api.Broker {
 		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now, AgreedTime: n.clock.Now, ClockStatus: timekeeper{n}.status, Duties: n.duties,
 		Sessions: n.clients.sessions, GroupMemory: listen.NewBudget(groupMemory(memory.Limit())), MaxFetchPartitions: maxSessionPartitions(memory.Limit()) / 4,
 		Bucket: n.partitions.bucket, Rack: n.dir.Rack,
-		Followers: api.NewFollowers(), LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.security.Certificates, Keys: n.security.Keys,
+		Followers: followers, LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.security.Certificates, Keys: n.security.Keys,
 	}
 }
 

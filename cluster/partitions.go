@@ -184,6 +184,7 @@ func (n *Node) partitionOptions() replica.Options {
 	agent, client, fetch := n.agent.Load(), n.connections.client, fetchOptions(&n.settings.atStart.Replication)
 	fetch.BrokerEpoch = agent.Epoch
 	fetch.ViaBucket = n.partitions.bucket.Wrap
+	fetch.FirstSessionEpoch = n.testHooks.FirstSessionEpoch
 	return replica.Options{
 		Env: n.partitionEnv(), Links: calls.FollowerLinks{Client: client, Broker: n.dir.Broker}, Log: n.log, Observer: leadershipObserver{&n.coordinators},
 		Alter: func(ctx context.Context, list []replica.Alteration) ([]replica.AlterationResult, error) {

@@ -68,6 +68,8 @@ import (
 //
 // Schemas are registered and deleted, and a topic validates its records (schemas_test.go).
 //
+// A quarter of the runs begin like a cluster that is years old (age_test.go).
+//
 // Topics with one replica and with acks=1 are in solo_test.go.
 //
 // The faults are in faults_test.go, surroundings_test.go, sick_test.go and supervisor_test.go.
@@ -80,7 +82,9 @@ type dataSimulation struct {
 	surroundings
 	replicatedAtFirst bool // the topic is created with durability=replicated
 	durability        durabilityState
-	partitions        int         // of the topic
+	partitions        int     // of the topic
+	firstOffsets      []int64 // by partition: that of the first record
+	stopAgedProducer  func()
 	addsNoKeys        atomic.Bool // to uncleanTopic
 	writer            *acked.Writer
 	history           []string // the faults and the actions of the operator, with their times; guarded by simulation.mu
@@ -512,6 +516,7 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 	if !d.awaitNoProblem(30*time.Second, "the cluster recovers after the last fault", withRestarts(d.clusterProblem)) || !d.awaitNoProblem(30*time.Second, "all replicas are in sync after the last fault", withRestarts(d.clusterProblem, d.syncProblem)) {
 		return
 	}
+	d.stopAgedProducer()
 	d.checkSoloTopics()
 	ctx, cancel := contextFor(3 * time.Minute)
 	defer cancel()
@@ -573,10 +578,17 @@ func (d *dataSimulation) runClients() {
 	if !d.createTopic() {
 		return
 	}
+	d.firstOffsets = make([]int64, d.partitions)
+	var ok bool
+	d.stopAgedProducer, ok = d.beginOld()
+	defer d.stopAgedProducer()
+	if !ok {
+		return
+	}
 	for range d.partitions {
 		d.readers.values, d.readers.readByGroup = append(d.readers.values, map[int64]string{}), append(d.readers.readByGroup, map[string]bool{})
 	}
-	d.readers.next, d.readers.tried, d.readers.committed = make([]int64, d.partitions), make([]int64, d.partitions), make([]int64, d.partitions)
+	d.readers.next, d.readers.tried, d.readers.committed = slices.Clone(d.firstOffsets), slices.Clone(d.firstOffsets), slices.Clone(d.firstOffsets)
 	var err error
 	d.writer, err = acked.Start(acked.Options{Seeds: d.seedBrokers(), Topic: simTopicName, Partitions: d.partitions, Rate: 10, ValueSize: 40, ClientOptions: d.clientOptions()})
 	if err != nil {
@@ -676,6 +688,9 @@ func simulateData(t *testing.T, root string, seed uint64) {
 			hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
 		},
 		surroundings: drawSurroundings(seed), replicatedAtFirst: seed%2 == 1, partitions: 2 + random.IntN(3),
+	}
+	if d.isOld {
+		d.firstSessionEpoch = oldSessionEpoch
 	}
 	d.durability.mayBeUnsynced.Store(d.replicatedAtFirst)
 	d.net.SetLatency(d.between(200*time.Microsecond, 10*time.Millisecond))

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
@@ -21,6 +22,8 @@ type simDisk struct {
 	onDamage func(*simProcess, wire.TopicIDPartition, disk.Damage) // is called when the broker reports damage
 	// The writes of the write-ahead log cannot be delayed. So only without it, all syncs can be slow.
 	lacksWAL bool
+	// stampLag is the duration by which the time of the logs is behind, while a run writes its past.
+	stampLag atomic.Int64
 
 	maintenance sync.WaitGroup // the goroutines of runMaintenance and runCleanerAndScrubber
 }
@@ -36,6 +39,11 @@ func (d *simDisk) prepareStart(x *simNode, n *simProcess, h *hooks.Hooks) {
 	h.TuneDisk = func(o *disk.Options) {
 		o.FS = mount.LogDirectory(o.Dir)
 		o.BootID = d.BootID
+		agreedTime := o.AgreedTime
+		o.AgreedTime = func() (time.Time, bool) {
+			now, isAgreed := agreedTime()
+			return now.Add(-time.Duration(d.stampLag.Load())), isAgreed
+		}
 		logDamage := o.OnDamage
 		o.OnDamage = func(key wire.TopicIDPartition, damage disk.Damage) {
 			logDamage(key, damage)

@@ -31,6 +31,9 @@
 //
 //   - "clocks" is in a third of the seeds. The clocks of a minority step by up to 30 days, and stay
 //     skewed across restarts.
+//   - "old" is in a quarter of the seeds. Offsets begin just below 2^31 or 2^32, except in internal
+//     topics, and the compacted topic has a gap as wide. The sessions of followers and the sequence of
+//     a producer are about to wrap, and that producer shares its partition with 600 expired ones.
 //   - "backup" is in half of the seeds. The bucket fails, hangs, answers late and flips bits. Every
 //     consistent restore point must have what was acknowledged before its time and nothing later, and
 //     two are restored to clusters of one to four nodes. Meanwhile topics are deleted and undeleted,

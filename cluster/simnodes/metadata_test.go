@@ -47,6 +47,8 @@ import (
 // A seed determines the faults, but not the order in which goroutines run. So two runs of a seed
 // are similar, but not the same.
 type simulation struct {
+	firstSessionEpoch int32 // see [hooks.Hooks]
+
 	lastOfTerms sync.Map // by wire.Term: its newest *metadata.Image
 
 	openBucket          func(*simNode) *bucket.Bucket // nil: the nodes have no bucket

@@ -45,8 +45,8 @@ func (d *dataSimulation) newest() (newest *metadata.Image) {
 }
 
 // reassign reassigns a partition to two or more random brokers, and in half of the cases cancels
-// that soon after. It chooses a partition of the topic, the partition of the recreated topic, or
-// the one with the group's offsets.
+// that soon after. It chooses a partition of the topic, the partition of the recreated topic, the
+// one with the group's offsets, or that of agedTopic.
 func reassign(d *dataSimulation) bool {
 	m, random := d.newest(), d.operator.random
 	if m == nil {
@@ -58,6 +58,8 @@ func reassign(d *dataSimulation) bool {
 		topic, p = d.operator.recreated.name(), 0
 	case n < 3:
 		topic, p = control.OffsetsTopic, simGroupPartition
+	case n < 5 && d.isOld:
+		topic, p = agedTopic, 0
 	}
 	var brokers []int32
 	m.Brokers(func(b *metadata.BrokerInfo) bool {

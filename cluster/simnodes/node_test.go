@@ -114,7 +114,7 @@ func (x *simNode) start(kind startKind) {
 		Settings: map[string]string{},
 	}}
 	h := hooks.Hooks{
-		IsStepwise: true, Dial: x.dialer(), ClockError: x.clock.Offset, TuneBucketTransport: s.tuneBucketTransport,
+		IsStepwise: true, Dial: x.dialer(), ClockError: x.clock.Offset, TuneBucketTransport: s.tuneBucketTransport, FirstSessionEpoch: s.firstSessionEpoch,
 		TuneQuorum: func(o *quorum.Options) {
 			o.Store, o.Snapshots, o.SnapshotThreshold, o.TrailingLogs, o.SnapshotInterval = x.store, x.snapshots, 60, 40, 7*time.Second
 		},

@@ -69,7 +69,7 @@ var operatorActions = map[string]func(d *dataSimulation) bool{
 func (d *dataSimulation) startOperator() (end func(), ok bool) {
 	o := &d.operator
 	o.random, o.acknowledged = rand.New(rand.NewPCG(d.seed, 4)), map[string]int{}
-	o.deletedBelow, o.requestedBelow, o.logStarts = make([]int64, d.partitions), make([]int64, d.partitions), make([][]seenStart, d.partitions)
+	o.deletedBelow, o.requestedBelow, o.logStarts = slices.Clone(d.firstOffsets), slices.Clone(d.firstOffsets), make([][]seenStart, d.partitions)
 	for name := range operatorActions {
 		o.actions = append(o.actions, name)
 	}

@@ -30,12 +30,13 @@ type surroundings struct {
 
 	racks     int  // 0: the brokers have none
 	finalizes bool // the cluster begins at the level of the last release
+	isOld     bool // see age_test.go
 	// The round trips between nodes and to clients while there are faults.
 	nodeRoundTrip, clientRoundTrip time.Duration
 }
 
 // drawSurroundings draws the surroundings of a run. SIM_MENU may name "defaults", "short timeouts",
-// "finalize" and "distance".
+// "finalize", "distance" and "old".
 func drawSurroundings(seed uint64) (s surroundings) {
 	random := rand.New(rand.NewPCG(seed, 8))
 	has := func(name string, oneIn int) bool { return random.IntN(oneIn) == 0 || len(fromMenu([]string{name})) > 0 }
@@ -46,6 +47,7 @@ func drawSurroundings(seed uint64) (s surroundings) {
 	}
 	s.hasDefaultMinInSync = s.hasDefaults && random.IntN(3) > 0 && len(fromMenu(flipOperations)) == 0
 	s.needsOneInSync = s.hasDefaultMinInSync && random.IntN(2) == 0
+	s.isOld = has("old", 4)
 	return s
 }
 

@@ -110,6 +110,12 @@ func (d *dataSimulation) startWorkload() bool {
 	w, err := workload.Start(workload.Options{
 		Client: d.clientOptions(), Brokers: slices.Sorted(maps.Keys(nodes)), Seed: d.seed, CheckPause: 500 * time.Millisecond,
 		Operations: operations, BeginsAtOlderLevel: d.finalizes,
+		PrepareTopic: func(topic string, partitions int32, isCompacted bool) (err error) {
+			if d.isOld {
+				_, err = d.ageOffsets(topic, int(partitions), isCompacted)
+			}
+			return err
+		},
 		UseDisk: func(broker int32, use func(vfs.FS, []string)) {
 			for _, x := range d.nodes {
 				// A start may rename files.

@@ -355,8 +355,12 @@ func (f *fetcher) roundTrip(link Link, watch *watchdog, m *message.FetchRequest)
 	if err == nil && response.ErrorCode == wire.ErrNone {
 		f.mu.session = response.SessionID
 		f.mu.epoch = 0
-		if response.SessionID != 0 {
-			f.mu.epoch = max(m.SessionEpoch+1, 1)
+		switch {
+		case response.SessionID == 0:
+		case m.SessionEpoch == 0:
+			f.mu.epoch = max(f.owner.opts.FirstSessionEpoch, 1)
+		default:
+			f.mu.epoch = nextSessionEpoch(m.SessionEpoch)
 		}
 	}
 	f.mu.Unlock()

@@ -58,6 +58,8 @@ type FetchOptions struct {
 	// Timeout is how long a response may take in addition to MaxWait (replica.socket.timeout.ms)
 	// [10 s].
 	Timeout time.Duration
+	// FirstSessionEpoch is [Sessions.FirstEpoch] of all leaders [1].
+	FirstSessionEpoch int32
 	// ViaBucket wraps the links for in-sync replicas with [Settings.ViaBucket] [they are like all others].
 	ViaBucket func(leader wire.BrokerID, direct Link) Link
 }

@@ -136,6 +136,10 @@ func (s *Session) drop(k targetKey) {
 // Sessions is the broker's cache of fetch sessions. If there is no room for the session of a
 // client, the client must name all partitions in each fetch.
 type Sessions struct {
+	// FirstEpoch is the epoch that the second request of a session must have [1]. Only tests set it,
+	// before the first request, so that epochs wrap soon.
+	FirstEpoch int32
+
 	mu             sync.Mutex
 	maxSessions    int
 	maxPartitions  int // in all sessions together
@@ -241,7 +245,7 @@ func (c *Sessions) use(f SessionFetch) (*Session, wire.ErrorCode) {
 	s.byID = f.ByID
 	s.usedUntil = c.now().Add(f.Wait)
 	s.busy.Store(true)
-	s.advanceEpoch()
+	s.epoch = nextSessionEpoch(s.epoch)
 	return s, wire.ErrNone
 }
 
@@ -271,19 +275,14 @@ func newSession(f SessionFetch) *Session {
 	return s
 }
 
-func (s *Session) advanceEpoch() {
-	if s.epoch == maxSessionEpoch {
-		s.epoch = 0
-	}
-	s.epoch++
-}
+func nextSessionEpoch(epoch int32) int32 { return epoch%maxSessionEpoch + 1 }
 
 func (c *Sessions) keepLocked(s *Session) {
 	for s.ID == 0 || c.sessions[s.ID] != nil {
 		s.ID = rand.Int32N(maxSessionEpoch-1) + 1
 	}
 	s.created, s.usedUntil = c.now(), c.now()
-	s.epoch = 1
+	s.epoch = max(c.FirstEpoch, 1)
 	s.busy.Store(true)
 	c.sessions[s.ID] = s
 	c.countLocked(s, len(s.targets))

@@ -166,9 +166,14 @@ func (p *partition) checkDeletedKeys(v *view, present map[*record]bool) (found [
 // checkStart checks that a replica has deleted only records that are old enough, or whose deletion
 // was requested.
 func (p *partition) checkStart(v *view) *violation {
-	for offset := max(p.start, p.requestedBelow); offset < v.start; offset++ {
+	from := max(p.start, p.requestedBelow)
+	if from >= v.start {
+		return nil
+	}
+	// The start may have moved by billions of offsets, so the loop is over the records.
+	for offset, r := range p.byOffset {
 		// Timestamps of records have whole milliseconds.
-		if r := p.byOffset[offset]; r != nil && (p.retention == 0 || time.Since(r.sentAt) < p.retention-time.Millisecond) {
+		if from <= offset && offset < v.start && (p.retention == 0 || time.Since(r.sentAt) < p.retention-time.Millisecond) {
 			return broken(ruleStart, "the log starts at %d, past %s; the deletion was requested below %d", v.start, r, p.requestedBelow)
 		}
 	}

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -32,6 +33,8 @@ type Options struct {
 	BeginsAtOlderLevel bool
 	// CheckPause is the pause between two reads of a broker's replicas.
 	CheckPause time.Duration
+	// PrepareTopic may move the offsets of a new, lasting topic ahead, before it has records. It may be nil.
+	PrepareTopic func(topic string, partitions int32, isCompacted bool) error
 	// UseDisk calls use with the file system of a broker, and its log directories. It does nothing
 	// while the broker is down, or its disk cannot be used.
 	UseDisk func(broker int32, use func(files vfs.FS, dirs []string))
@@ -127,6 +130,9 @@ func Start(o Options) (*Workload, error) {
 	w.admin.SetTimeoutMillis(int32(requestTimeout.Milliseconds()))
 	if err = w.createLastingTopics(); err == nil {
 		err = w.createQueue()
+	}
+	if prepare := o.PrepareTopic; err == nil && prepare != nil {
+		err = errors.Join(prepare(CompactedTopic, tablePartitions, true), prepare(eventsTopic, 1, false), prepare(JobsTopic, jobsPartitions, false))
 	}
 	if err != nil {
 		w.client.Close()

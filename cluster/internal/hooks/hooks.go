@@ -42,6 +42,8 @@ type Hooks struct {
 	DescribeDisk func(dir string) (space.FileSystem, error)
 	// MeasureRoom replaces it for the reserves.
 	MeasureRoom func(dir string) (room.Space, error)
+	// FirstSessionEpoch is the epoch after the first fetch in a follower's session. All nodes need the same.
+	FirstSessionEpoch int32
 	// IsStepwise makes the start return a node that has opened nothing. The test then takes its [Steps].
 	IsStepwise bool
 }
