@@ -60,6 +60,7 @@ func TestRecordsAreFilteredAndShownByField(t *testing.T) {
 			t.Errorf("the export of %q has %d lines, want the records %q", c[1:], got, c[0])
 		}
 	}
+	u.see(withQuery(path, "from", "500"), "The offset is outside the log of 1 partition")
 	u.see(withQuery("/topics/t/export", "where", "a = 1", "until", "7"), `--until offset:7 --where "a = 1" --format json`)
 
 	page := u.see(path, "order-299 SHIPPED 99.5")

@@ -189,6 +189,22 @@ type logRange struct {
 	kadm.PartitionDetail
 	start, end int64
 	logStart   int64
+	// isStartMoved says that the query's offset lies outside the log.
+	isStartMoved bool
+}
+
+// movedStartNotes returns a note if the query's offset lies outside some of the logs.
+func movedStartNotes(ranges []logRange) []string {
+	var moved []int32
+	for _, r := range ranges {
+		if r.isStartMoved {
+			moved = append(moved, r.Partition)
+		}
+	}
+	if moved == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("The offset is outside the log of %s, so the records begin at its nearer end: %s.", counted(len(moved), "partition"), operate.FormatIDs(moved[:min(len(moved), 20)]))}
 }
 
 // ranges returns those of the partitions whose leaders answer. The notes name the others.
@@ -241,8 +257,9 @@ func (s *session) ranges(ctx context.Context, t kadm.TopicDetail, q recordQuery)
 		from, hasFrom := froms.of(t.Topic, p.Partition)
 		until, hasUntil := untils.of(t.Topic, p.Partition)
 		if hasStart && hasEnd && hasFrom && hasUntil {
+			isStartMoved := q.from != nil && q.from.Kind == operate.AtOffset && (from < start || from > end)
 			end = min(max(until, start), end)
-			out = append(out, logRange{p, min(max(from, start), end), end, start})
+			out = append(out, logRange{p, min(max(from, start), end), end, start, isStartMoved})
 		} else {
 			missing = append(missing, p.Partition)
 		}
@@ -356,7 +373,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	if notes = slices.Concat(notes, failures, survey.notes(), v.decodingNotes(d.failure)); !isOrdered && !b.isSearch {
+	if notes = slices.Concat(notes, movedStartNotes(ranges), failures, survey.notes(), v.decodingNotes(d.failure)); !isOrdered && !b.isSearch {
 		notes = append(notes, "There was not time to read all partitions, so records of the next page may belong before these.")
 	}
 	for i := range rows {

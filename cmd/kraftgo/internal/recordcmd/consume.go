@@ -62,6 +62,7 @@ minutes ago and -2d for two days ago. A time without a zone is local time.
 --from is the PLACE at which to begin. The default is start with --until, --last or --group, and end without them.
 A group resumes from its committed offsets, and --from is only for partitions without one. The same applies to
 the start offsets of a share group; without --from, its setting share.auto.offset.reset decides, which is the end by default.
+An offset beyond the end of a partition means its end, and one below its start means its start, each with a warning.
 
 --until is the PLACE at which to end: the record there is not printed. With end, or with a time in the future, the run
 ends with the last record that the topic has when the command starts. A time stands for the first record of that time or
@@ -220,6 +221,9 @@ func (r *consumeRun) do(c *cli.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if r.group == "" { // a member warns when it gets its partitions
+		r.warnOfOutsideStart(c, s, r.readable)
 	}
 	// A run that must end is not complete without the partitions that have no leader.
 	incomplete := len(r.leaderless) > 0 && r.until != nil
@@ -405,11 +409,8 @@ func (r *consumeRun) lookUpTopics(s *connection.Session) (out []kadm.TopicDetail
 }
 
 // options returns the client's options for consuming.
-func (r *consumeRun) options(c *cli.Context) []kgo.Opt {
-	out := []kgo.Opt{
-		kgo.ConsumeStartOffset(clientOffset(r.from)), kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * time.Millisecond),
-		kgo.WithHooks(&outageReporter{c: c}),
-	}
+func (r *consumeRun) options(c *cli.Context, s *connection.Session) []kgo.Opt {
+	out := append(r.positionOptions(c, s.Cluster), kgo.KeepControlRecords(), kgo.FetchMaxWait(500*time.Millisecond), kgo.WithHooks(&outageReporter{c: c}))
 	if r.readCommitted {
 		out = append(out, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
@@ -437,7 +438,7 @@ func (r *consumeRun) options(c *cli.Context) []kgo.Opt {
 // pollUntilEnd prints records until the run has reached its end, or ctx ends. It then calls stop,
 // which stops the handling of signals, and commits offsets if the run does that.
 func (r *consumeRun) pollUntilEnd(ctx context.Context, stop func(), c *cli.Context, s *connection.Session) error {
-	client, closeClient, err := r.newConsumer(c, r.group, append(s.Options, r.options(c)...))
+	client, closeClient, err := r.newConsumer(c, r.group, append(s.Options, r.options(c, s)...))
 	if err != nil {
 		return err
 	}
@@ -546,17 +547,4 @@ func (r *consumeRun) pass(ctx context.Context, fetches kgo.Fetches) (committable
 		}
 	}
 	return committable, done || (r.ends != nil && r.ends.countUnfinished() == 0)
-}
-
-// clientOffset returns a position in the form of the client library.
-func clientOffset(p operate.Position) kgo.Offset {
-	switch p.Kind {
-	case operate.AtStart:
-		return kgo.NewOffset().AtStart()
-	case operate.AtEnd:
-		return kgo.NewOffset().AtEnd()
-	case operate.AtOffset:
-		return kgo.NewOffset().At(p.Value)
-	}
-	return kgo.NewOffset().AfterMilli(p.Value)
 }

@@ -74,7 +74,7 @@ func (r *consumeRun) readRange(ctx context.Context, c *cli.Context, s *connectio
 			remaining.next[operate.TopicPartition{Topic: topic, Partition: p}] = begin
 		}
 	}
-	options := []kgo.Opt{kgo.ConsumePartitions(offsets), kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * 1e6), kgo.WithHooks(&outageReporter{c: c})}
+	options := []kgo.Opt{kgo.ConsumePartitions(offsets), resumeNearby, kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * 1e6), kgo.WithHooks(&outageReporter{c: c})}
 	if r.readCommitted {
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}

@@ -138,8 +138,13 @@ func (r *shareRun) prepareGroup(s *connection.Session) error {
 		return nil
 	}
 	var topics []string
+	partitions := kadm.TopicsSet{}
 	for _, d := range details {
 		topics = append(topics, d.Topic)
+		partitions.Add(d.Topic, d.Partitions.Numbers()...)
+	}
+	if !exists {
+		r.warnOfOutsideStart(r.c, s, partitions)
 	}
 	if err := s.Cluster.StartShareGroup(s.Ctx, r.shareGroup, r.from, topics...); err != nil {
 		return fmt.Errorf("--from: %w", err)

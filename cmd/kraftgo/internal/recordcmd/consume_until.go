@@ -31,7 +31,7 @@ func (r *consumeRun) noteEarlyEnd(ctx context.Context, c *cli.Context, s *connec
 		}
 		offsets[at.Topic][at.Partition] = kgo.NewOffset().At(ahead.begin)
 	}
-	client, err := kgo.NewClient(append(slices.Clip(s.Options), kgo.ConsumePartitions(offsets), kgo.KeepControlRecords(), kgo.FetchMaxWait(100*time.Millisecond))...)
+	client, err := kgo.NewClient(append(slices.Clip(s.Options), kgo.ConsumePartitions(offsets), resumeNearby, kgo.KeepControlRecords(), kgo.FetchMaxWait(100*time.Millisecond))...)
 	if err != nil {
 		return // the run itself reports what is wrong with the options or the brokers
 	}
