@@ -27,6 +27,8 @@ type AuditLog struct {
 	log    *slog.Logger
 	events []string
 	queue  *logqueue.Writer // before the file; nil: there is no file
+
+	violations denialLog // of the topic policy
 }
 
 // These are the kinds of events that can be logged, by their names in audit.log.events.
@@ -55,6 +57,7 @@ func NewAuditLog(s control.Settings, log *slog.Logger) (*AuditLog, error) {
 	}
 	name := s.StaticText("audit.log.file")
 	if name == "" {
+		a.violations.log = a.loggerFor(eventDenials)
 		return a, nil
 	}
 	file := &auditFile{name: name, log: log}
@@ -68,6 +71,7 @@ func NewAuditLog(s control.Settings, log *slog.Logger) (*AuditLog, error) {
 	} else {
 		a.log = slog.New(slog.NewTextHandler(writer, nil))
 	}
+	a.violations.log = a.loggerFor(eventDenials)
 	return a, nil
 }
 

@@ -54,7 +54,9 @@ var createTopicsHandler = handle(message.KeyCreateTopics, func(b *Broker, r *lis
 	}
 	if m.ValidateOnly {
 		decide(b.Controller.Image()) // fills results; the records are not committed
-		return respond(nil)
+		response := respond(nil)
+		b.Audit.logViolations(r, response)
+		return response
 	}
 	return b.changeMetadata(r, m.TimeoutMs, decide, respond)
 })

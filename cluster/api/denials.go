@@ -62,6 +62,21 @@ type denialLog struct {
 // report logs a denial and the rule that decided it, if the limits above allow another log line.
 // The line ends with the attributes in more.
 func (d *denialLog) report(denied denial, decision auth.Decision, more ...any) {
+	if !d.admit(denied) {
+		return
+	}
+	request := "SchemaRegistry"
+	if denied.key != keyOfRegistry {
+		request = message.Name(denied.key)
+	}
+	details := []any{"principal", denied.principal.String(), "host", denied.host, "operation", denied.operation.String(),
+		"resource", denied.resource.Type.String() + ":" + denied.resource.Name, "request", request, "rule", ruleOf(decision)}
+	d.log.Info("denied", append(details, more...)...)
+}
+
+// admit reports whether the limits above allow a log line for a denial. In a new period, it first
+// logs how many denials of the last one got none.
+func (d *denialLog) admit(denied denial) bool {
 	previous, mustLog := d.count(denied, time.Now())
 	for user, denials := range previous {
 		if denials.unlogged == 0 {
@@ -76,16 +91,7 @@ func (d *denialLog) report(denied denial, decision auth.Decision, more ...any) {
 		}
 		d.log.Info("earlier denials were not logged one by one", details...)
 	}
-	if !mustLog {
-		return
-	}
-	request := "SchemaRegistry"
-	if denied.key != keyOfRegistry {
-		request = message.Name(denied.key)
-	}
-	details := []any{"principal", denied.principal.String(), "host", denied.host, "operation", denied.operation.String(),
-		"resource", denied.resource.Type.String() + ":" + denied.resource.Name, "request", request, "rule", ruleOf(decision)}
-	d.log.Info("denied", append(details, more...)...)
+	return mustLog
 }
 
 // count notes a denial, and reports whether it must be logged. If a new period begins with it,

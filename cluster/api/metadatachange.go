@@ -63,6 +63,7 @@ func (b *Broker) changeMetadata(r *listen.Request, timeoutMs int32, plan func(*m
 	})
 	if !isRepeated {
 		b.Audit.logChange(r.Caller(), before, planned, err)
+		b.Audit.logViolations(r, response)
 	}
 	switch {
 	case isRepeated && err == nil:

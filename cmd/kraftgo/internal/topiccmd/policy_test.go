@@ -1,6 +1,9 @@
 package topiccmd
 
 import (
+	"os"
+	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
@@ -53,4 +56,27 @@ func TestThePolicyBlocksNoRepairMirrorOrDecommission(t *testing.T) {
 
 	sh.Ends(t, 0, "", "mirror create old --from "+source.Client())
 	sh.WaitForTopic(t, "wide")
+}
+
+func TestTheAuditLogHasTheRuleOfEachRefusal(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	file := filepath.Join(t.TempDir(), "audit.log")
+	sh.StartBroker(t, map[string]string{
+		"audit.log.file": file, "cluster.topic.policy.max.partitions": "2", "cluster.topic.policy.protected": "ledger", "cluster.topic.policy.configs": "retention.ms=1h..",
+	})
+	sh.Ends(t, 0, "", "topic create ledger")
+	for _, c := range []struct{ command, want string }{
+		{"topic create wide --partitions 3", "topic=wide request=CreateTopics .*max.partitions is 2"},
+		{"topic alter ledger --partitions 3", "topic=ledger request=CreatePartitions .*max.partitions is 2"},
+		{"topic alter ledger --config retention.ms=60000", "topic=ledger request=IncrementalAlterConfigs .*retention.ms=1h"},
+		{"topic delete ledger", "topic=ledger request=DeleteTopics .*protected has ledger"},
+	} {
+		sh.Ends(t, 2, "", c.command)
+		sh.Ends(t, 2, "", c.command)
+		log, err := os.ReadFile(file)
+		if got := len(regexp.MustCompile("refused by policy.*"+c.want).FindAll(log, -1)); got != 1 {
+			t.Errorf("%s: the audit log has %d lines with %q (%v), want one for both tries:\n%s", c.command, got, c.want, err, log)
+		}
+	}
 }
