@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/host/ports"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/logqueue"
@@ -68,7 +69,7 @@ func (c *Config) Settle(ctx context.Context, b Beginning) error {
 		if address == "" {
 			address = config.Lookup(config.Broker, "gossip.listener").Default
 		}
-		if o.Listen, err = net.Listen("tcp", address); err != nil {
+		if o.Listen, err = ports.Listen(address); err != nil {
 			return fmt.Errorf("listen on gossip address %s: %w", address, err)
 		}
 	}
@@ -122,7 +123,7 @@ func (c *Config) checkNotExpected(ctx context.Context) error {
 	if strings.HasSuffix(address, ":0") {
 		return nil
 	}
-	l, err := net.Listen("tcp", address)
+	l, err := ports.Listen(address)
 	if err != nil {
 		return nil // the start takes another port, or says what is wrong
 	}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/host/ports"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -277,7 +278,7 @@ func (c claims) bind(listener, addr string, isFixed bool) (net.Listener, error) 
 		var l net.Listener
 		err := error(syscall.EADDRINUSE)
 		if isFixed || len(c[port]) == 0 {
-			l, err = net.Listen("tcp", addr)
+			l, err = ports.Listen(addr)
 		}
 		if err == nil {
 			return l, nil

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/oauth2"
+
+	"github.com/kraftgo/kraftgo/cluster/host/ports"
 )
 
 const (
@@ -73,7 +75,7 @@ func listenOnLoopback(text string) (net.Listener, string, error) {
 	if host == "localhost" { // a resolver could answer with an address that other machines reach
 		host = "127.0.0.1"
 	}
-	listener, err := net.Listen("tcp", net.JoinHostPort(host, cmp.Or(u.Port(), "0")))
+	listener, err := ports.Listen(net.JoinHostPort(host, cmp.Or(u.Port(), "0")))
 	if err != nil {
 		return nil, "", fmt.Errorf("%w; end the program that has the port, or choose another redirect URL", err)
 	}

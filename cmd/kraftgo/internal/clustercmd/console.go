@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
+	"github.com/kraftgo/kraftgo/cluster/host/ports"
 	workers "github.com/kraftgo/kraftgo/cluster/operate/connect"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
@@ -60,7 +61,7 @@ func runConsole(c *cli.Context) error {
 		if i == 0 {
 			port = c.Int("port")
 		}
-		socket, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
+		socket, err := ports.Listen(net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 		if err != nil {
 			return fmt.Errorf("%w; choose another --port, or leave it out", err)
 		}
