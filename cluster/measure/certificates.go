@@ -13,4 +13,6 @@ type Certificate struct {
 	Subject  string    `json:"subject"`
 	Expires  time.Time `json:"expires"`
 	Refusal  string    `json:"refusal,omitempty"` // why changed files of keys are not used
+	// ExpiresWithCA says that the broker issues the certificate itself, and that its CA expires at the same time.
+	ExpiresWithCA bool `json:"expiresWithCA,omitempty"`
 }

@@ -29,7 +29,10 @@ func (h *Health) assessCertificates(byBroker map[int32][]measure.Certificate) {
 }
 
 func (h *Health) assessCertificate(broker int32, c measure.Certificate, now time.Time) {
-	const howToReplace = "replace the file of ssl.keystore.location: the broker reads it within seconds. If the broker issues its own certificate, its log says why it cannot"
+	howToReplace := "replace the file of ssl.keystore.location: the broker reads it within seconds. If the broker issues its own certificate, its log says why it cannot"
+	if c.ExpiresWithCA {
+		howToReplace = "the cluster's CA expires then, so the broker cannot renew the certificate, and clients need a new CA certificate too: 'kraftgo manual certificates' has the steps, also for the Helm chart"
+	}
 	if c.Refusal != "" {
 		h.add(Problem{Kind: CertificateRefused, Severity: Warning, Broker: broker, Why: c.Refusal,
 			Text: fmt.Sprintf("broker %d cannot use the changed key files of listener %s, and shows its former certificate", broker, c.Listener),

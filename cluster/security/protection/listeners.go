@@ -133,7 +133,8 @@ func (s *Security) watchKeys(listener string, keys *tlskeys.ListenerKeys) {
 	s.Keys[listener] = keys
 	s.Certificates = append(s.Certificates, func() measure.Certificate {
 		k := keys.Status()
-		return measure.Certificate{Listener: listener, Subject: k.Subject, Expires: k.Expires, Refusal: k.Refusal}
+		expiresWithCA := s.usesIssuedCertificate() && k.Expires.Equal(s.authority.Expires())
+		return measure.Certificate{Listener: listener, Subject: k.Subject, Expires: k.Expires, Refusal: k.Refusal, ExpiresWithCA: expiresWithCA}
 	})
 }
 

@@ -112,6 +112,9 @@ func keyPEM(pkcs8 []byte) []byte {
 
 var hostName = regexp.MustCompile(`^(\*\.)?[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*\.?$`)
 
+// Expires returns when the authority's certificate expires, and with it all that it has issued.
+func (a *Authority) Expires() time.Time { return a.certificate.Leaf.NotAfter }
+
 // IssueNode issues a certificate for a node. The parameter hosts has the DNS names and IP addresses
 // under which the node is reached as a server. The node can also use the certificate as a client of
 // other nodes.
