@@ -5,8 +5,11 @@ package main
 import (
 	"context"
 	"fmt"
+	goversion "go/version"
+	"maps"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -106,13 +109,18 @@ func drainMachine(t *testing.T, l *lab) {
 	l.must(t, "kubectl wait --for create pod/events-2; kubectl wait --for condition=Ready --timeout 5m pod/events-{1,2}")
 }
 
-// releasedManifest is the commit of release 0.3, the last whose manifest has another preStop command.
-const releasedManifest = "e38bbaaf"
-
-// A cluster that the manifest and the image of that release have made takes today's, and can
-// then shrink and grow on its old volumes.
 func TestLabManifestUpgradesTheLastRelease(t *testing.T) {
-	old := buildRelease(t, releasedManifest, "container")
+	last := slices.MaxFunc(slices.Collect(maps.Keys(releasedCharts)), func(a, b string) int { return goversion.Compare("go"+a, "go"+b) })
+	testManifestUpgrade(t, releasedCharts[last])
+}
+
+// Release 0.3 is the last whose manifest has another preStop command.
+func TestLabManifestUpgradesRelease03(t *testing.T) { testManifestUpgrade(t, "e38bbaaf") }
+
+// A cluster that the manifest and the image of a commit have made takes today's, and can then shrink
+// and grow on its old volumes.
+func testManifestUpgrade(t *testing.T, commit string) {
+	old := buildRelease(t, commit, "container")
 	l := startLab(t, map[string]string{labImage + ":old": old})
 	apply := func(dir, tag string) string {
 		return fmt.Sprintf(`sed 's|image: kraftgo$|image: %s:%s|' %s | kubectl apply -f -; kubectl rollout status statefulset/kraftgo --timeout 8m`, labImage, tag, quote(dir+"/kubernetes.yaml"))
