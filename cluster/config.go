@@ -39,6 +39,9 @@ type Config struct {
 	Users     []User // with which a new cluster begins
 	// OwnNames are host names of this node. They choose among the machine's addresses if nothing else does.
 	OwnNames []string
+	// OpensRegistry makes a new node serve the schema registry on all addresses, unless a setting gives it
+	// one. It has no effect in a cluster that was created before release 0.7.
+	OpensRegistry bool
 	// Readmit lets a broker that was removed from the cluster come back, with the replicas in its
 	// directory.
 	Readmit bool

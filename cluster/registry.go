@@ -35,7 +35,8 @@ func (r *schemaRegistry) bindDefault(n *Node) error {
 		return nil
 	}
 	known := len(n.dir.Addresses)
-	hasMoved, err := n.sockets.BindDefaultRegistry(n.config.Settings, n.dir.Addresses)
+	_, mayOpen := control.Founded(n.metadata.Image(), metadata.OpenRegistryKey)
+	hasMoved, err := n.sockets.BindDefaultRegistry(n.config.Settings, n.dir.Addresses, mayOpen && n.config.OpensRegistry)
 	if err != nil {
 		n.log.Warn("could not open the listener of the schema registry; give it an address with --registry", "error", err)
 	} else if hasMoved && !(n.config.Temporary && n.config.Join) {

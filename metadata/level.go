@@ -264,6 +264,13 @@ const LevelOfTopicPolicies int16 = 6
 // of the producers that a leader's log still knows.
 const LevelOfLiveProducers int16 = 7
 
+// LevelOfOpenRegistry is the lowest level at which a cluster can have [OpenRegistryKey].
+const LevelOfOpenRegistry int16 = 7
+
+// OpenRegistryKey is the key of [ResourceCluster] which says that a node that listens on all addresses by
+// default does so for the schema registry too. Only a new cluster gets it, so that no other opens a port.
+const OpenRegistryKey = "registry.follows.listeners"
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
@@ -325,6 +332,9 @@ func (c *ConfigRecord) level() int16 {
 	}
 	if c.Name == StrictCutOverKey || c.Resource.Type == ResourceMirroredTopic && c.Name == "source.defaults" {
 		return LevelOfSourceDefaults
+	}
+	if c.Name == OpenRegistryKey {
+		return LevelOfOpenRegistry
 	}
 	if c.Name == TwoInSyncKey {
 		return LevelOfSharedMinimum

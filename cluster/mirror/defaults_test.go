@@ -84,9 +84,9 @@ func TestAnOlderClusterOnlyWarnsOfRiskyDefaults(t *testing.T) {
 	source := newSite(t, 1, map[string]string{"log.retention.ms": "-1"})
 	target := newSite(t, 1, nil)
 	setLevel := func(level int16) {
-		target.check(hooks.PartsOf(target.nodes[0].Node()).Controller().Change(target.ctx, func(*metadata.Image) (records []metadata.Record) {
+		target.check(hooks.PartsOf(target.nodes[0].Node()).Controller().Change(target.ctx, func(m *metadata.Image) (records []metadata.Record) {
 			for _, r := range control.FoundedDefaults() {
-				if c := r.(*metadata.ConfigRecord); metadata.LevelOf(c) > level {
+				if c := r.(*metadata.ConfigRecord); metadata.LevelOf(c) > level && m.Config(c.Resource)[c.Name] != "" {
 					records = append(records, &metadata.ConfigRecord{Resource: c.Resource, Name: c.Name})
 				}
 			}

@@ -71,6 +71,7 @@ func FoundedDefaults() []metadata.Record {
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: SecondReplicaSetting, Value: new("60000")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: "cluster.memory.percent", Value: new("50")},
 		&metadata.ConfigRecord{Resource: wholeCluster, Name: config.UnknownGroupsDeny, Value: new("true")},
+		&metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.OpenRegistryKey, Value: new("true")},
 		&metadata.ConfigRecord{Resource: registryNotes, Name: listenKey, Value: new("true")},
 	}
 }

@@ -34,25 +34,36 @@ func (b *binder) bindRegistry() (err error) {
 	return err
 }
 
-// BindDefaultRegistry binds the listener of the schema registry on loopback, unless its address was given. addresses is the
+// BindDefaultRegistry binds the listener of the schema registry, unless its address was given. addresses is the
 // field of meta.json. The port moves at every start that finds it taken: the operator has not asked for it, and must not
-// lose a broker by it. A node whose admin listener is to take any port does so here too.
-func (s *Sockets) BindDefaultRegistry(settings, addresses map[string]string) (hasMoved bool, err error) {
+// lose a broker by it.
+func (s *Sockets) BindDefaultRegistry(settings, addresses map[string]string, isOnAllAddresses bool) (hasMoved bool, err error) {
 	if _, isGiven := addresses[givenRegistry]; isGiven {
 		return false, nil
 	}
-	address, isKnown := addresses[chosenRegistry]
-	if _, port, _ := net.SplitHostPort(settings["admin.listener"]); !isKnown && port == "0" {
-		address = "127.0.0.1:0"
-	} else if !isKnown {
-		address = config.Lookup(config.Broker, config.RegistryListener).Default
-	}
+	address := defaultRegistryAddress(settings, addresses, isOnAllAddresses)
 	if s.Registry, err = (claims{}).bind(givenRegistry, address, false); err != nil {
 		return false, err
 	}
-	s.RegistryAddr = s.Registry.Addr().String()
-	if !isKnown {
+	s.RegistryAddr = boundAddress(address, s.Registry.Addr().String())
+	if _, isKnown := addresses[chosenRegistry]; !isKnown {
 		addresses[chosenRegistry] = s.RegistryAddr
 	}
 	return s.RegistryAddr != address && !strings.HasSuffix(address, ":0"), nil
+}
+
+// defaultRegistryAddress returns the address that the node chose at its first start, or else chooses one. A node whose
+// admin listener is to take any port does so here too.
+func defaultRegistryAddress(settings, addresses map[string]string, isOnAllAddresses bool) string {
+	if address, isKnown := addresses[chosenRegistry]; isKnown {
+		return address
+	}
+	if _, port, _ := net.SplitHostPort(settings["admin.listener"]); port == "0" {
+		return "127.0.0.1:0"
+	}
+	address := config.Lookup(config.Broker, config.RegistryListener).Default
+	if isOnAllAddresses {
+		return address[strings.LastIndexByte(address, ':'):]
+	}
+	return address
 }

@@ -23,7 +23,7 @@ func RunCommand() *cli.Command {
 		Usage:     "run a node in a container or service: the same command line creates a cluster, joins it, and restarts the node",
 		UsageText: "kraftgo run --data DIR [--seed HOST:PORT...] [--expect N | --founder HOST] [flags]",
 		Description: "Example:\n\n  kraftgo run --data /data --expect 1\n  kraftgo run --data /data --seed kraftgo:9094 --expect 3\n  kraftgo run --data /data --seed kraftgo-0.kraftgo:9094 --founder kraftgo-0\n\n" +
-			"If the directory has a node, that node starts again. If it is empty, a new node joins the cluster of a seed. While no seed is in\na cluster, the node waits. It creates a cluster only with --expect N, once all N nodes are up, or with --founder HOST, on the\nmachine of that name. With --expect, the seeds must name all N nodes. A seed may be a DNS name with the addresses of several\nnodes, including this node. If DNS does not know the name yet, the node waits for it.\n\nWith --secret-file, a token or --secure the node listens on all addresses of the machine, and without them only on 127.0.0.1, unless you\ngive others.",
+			"If the directory has a node, that node starts again. If it is empty, a new node joins the cluster of a seed. While no seed is in\na cluster, the node waits. It creates a cluster only with --expect N, once all N nodes are up, or with --founder HOST, on the\nmachine of that name. With --expect, the seeds must name all N nodes. A seed may be a DNS name with the addresses of several\nnodes, including this node. If DNS does not know the name yet, the node waits for it.\n\nWith --secret-file, a token or --secure the node listens on all addresses of the machine, and without them only on 127.0.0.1, unless you\ngive others. In a cluster from before release 0.7, the schema registry stays on 127.0.0.1 without --registry.",
 		Flags: append(slices.Concat(NodeFlags(), tokenFlags(), restoreFlags()), &cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory (data.dir)"},
 			&cli.IntFlag{Name: "expect", Usage: "create a cluster of `N` nodes, once all of them are up"},
 			replaceFlag(),
@@ -75,6 +75,7 @@ func chooseStart(ctx context.Context, c *cli.Context, conf *cluster.Config) (sta
 	// A cluster with a secret usually has nodes on several machines. So this node must listen on
 	// addresses that other machines reach.
 	if len(conf.Secret) > 0 || conf.Secure {
+		conf.OpensRegistry = true
 		for name, address := range listenersOnAllAddresses {
 			if _, given := conf.Settings[name]; !given {
 				conf.Settings[name] = address
