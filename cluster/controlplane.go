@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
@@ -26,6 +27,8 @@ type controlPlane struct {
 	puller     *feed.Puller          // fetches metadata while this node is not the raft leader
 	failovers  *lifecycle.Failovers
 	changeLog  changeLog
+	// hasDiffered is set once this node has had other metadata than a controller.
+	hasDiffered atomic.Bool
 	// opened is a channel that openMetadata closes as soon as the fields above and Node.quorum are
 	// set. Raft may call the node before that.
 	opened chan struct{}

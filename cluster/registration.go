@@ -33,12 +33,15 @@ func (n *Node) register() error {
 	if r.Broker >= 0 {
 		preferred = nil
 	}
+	if err := n.confirmMetadata(); err != nil {
+		return err
+	}
 	client := n.connections.client
 	agent := lifecycle.StartAgent(lifecycle.AgentOptions{
 		Cluster: n.dir.ClusterID(), Registration: r, Readmit: n.config.Readmit, Replace: n.config.Replace, ReplicaDamage: n.partitions.damage, Register: client.Register, Heartbeat: timekeeper{n}.heartbeat,
 		Applied: n.metadata.Published, State: n.stateHash, LogEnd: n.quorum.LastIndex, Log: n.log, OnGiveUp: n.onRefused, ReplaceIfCopied: n.config.ReplaceIfCopied,
 		HeartbeatInterval: n.settings.atStart.Membership.HeartbeatInterval, SessionTimeout: n.settings.atStart.Membership.SessionTimeout, UsesLeases: n.settings.atStart.Membership.UsesLeases,
-		Rejoin: n.config.Rejoin, PreferredID: preferred,
+		Rejoin: n.config.Rejoin, PreferredID: preferred, SettleDifference: n.settleDifference,
 	})
 	n.agent.Store(agent)
 	registered, err := agent.AwaitRegistration(n.run.ctx)
@@ -84,6 +87,9 @@ func (n *Node) register() error {
 	// Metadata of another history may be past that index without the registration.
 	if b := n.metadata.Image().Broker(registered.Broker); b == nil || b.Nonce != r.Nonce {
 		return fmt.Errorf("the metadata of broker %d is not that of the controller: it lacks the registration at index %d. %s", registered.Broker, registered.Epoch, lifecycle.OlderCopyHint)
+	}
+	if err := n.confirmMetadata(); err != nil {
+		return err
 	}
 	logReplacement(&n.config, n.metadata.Image(), n.dir.Broker)
 	if err := n.security.CheckClusterIsSecure(n.dir.Broker); err != nil {

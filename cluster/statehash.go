@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -21,23 +22,33 @@ func (n *Node) stateHash() lifecycle.StateHash {
 }
 
 // reportDifference is called when this node has applied commands that it fetched from another
-// broker, and then has other metadata than that broker. If the other broker is the controller, this
-// node stops. Otherwise either broker may be wrong, and the controller finds out from the next
-// heartbeats of both.
+// broker, and then has other metadata than that broker. Either may be wrong. The controller compares
+// the hashes in the next heartbeats, and a broker that differs from it calls settleDifference.
 func (n *Node) reportDifference(from feed.Source, d *feed.Difference) {
 	n.log.Error("another broker has different metadata at the same index", "from", from.String(), "index", d.Index, "hash", d.Ours, "theirs", d.Theirs)
-	agent := n.agent.Load()
-	switch {
-	case !n.connections.client.IsController(from):
-		if agent != nil {
-			agent.HeartbeatNow()
-		}
-	case agent != nil:
-		// The agent ends its heartbeats, and stops this node.
-		agent.ReportDifference(lifecycle.StateHash{Index: d.Index, Hash: d.Ours}, lifecycle.StateHash{Index: d.Index, Hash: d.Theirs})
-	default:
-		n.run.failStart(fmt.Errorf("the metadata of this node is not that of the controller: %w. %s", d, lifecycle.OlderCopyHint))
+	if n.connections.client.IsController(from) {
+		n.controlPlane.hasDiffered.Store(true)
 	}
+	if agent := n.agent.Load(); agent != nil {
+		agent.HeartbeatNow()
+	}
+}
+
+// settleDifference returns nil if a majority of the voters has this node's metadata, and otherwise why it must stop.
+func (n *Node) settleDifference() error {
+	n.controlPlane.hasDiffered.Store(true)
+	d := lifecycle.Dispute{
+		Broker: wire.BrokerID(n.connections.brokerID.Load()), State: n.stateHash, AskVoters: n.connections.client.AskVoters, Depose: n.quorum.Depose, Log: n.log,
+	}
+	return d.Settle(n.run.ctx)
+}
+
+// confirmMetadata keeps a start from acting on metadata that is disputed.
+func (n *Node) confirmMetadata() error {
+	if !n.controlPlane.hasDiffered.Load() {
+		return nil
+	}
+	return cmp.Or(n.settleDifference(), n.run.ctx.Err())
 }
 
 // failMetadata is called when no further command can be applied. A start would wait for one for ever.

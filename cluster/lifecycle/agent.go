@@ -40,9 +40,10 @@ type AgentOptions struct {
 	// Rejoin and PreferredID are those of [RegisterRequest].
 	Rejoin      bool
 	PreferredID *wire.BrokerID
+	// SettleDifference is called if the broker's metadata differs from the controller's: see [Dispute.Settle].
+	SettleDifference func() error
 	// OnGiveUp is called with the reason when the heartbeats end for good. This happens if the
-	// controller refuses this broker, and also if the broker's metadata differs from the
-	// controller's.
+	// controller refuses this broker, and also if SettleDifference returns an error.
 	OnGiveUp          func(error)
 	HeartbeatInterval time.Duration
 	SessionTimeout    time.Duration // from a broker's last heartbeat until the controller fences it
@@ -319,7 +320,7 @@ func (a *Agent) run(ctx context.Context) {
 }
 
 // giveUp ends the heartbeats for good, and calls OnGiveUp with the reason: the controller refuses
-// this broker, or the broker's metadata differs from the controller's.
+// this broker, or the voters do not confirm its metadata.
 func (a *Agent) giveUp(err error) {
 	a.update(func() { a.mu.giveUpReason = err })
 	if a.opts.OnGiveUp != nil {
@@ -385,9 +386,8 @@ func (a *Agent) step(ctx context.Context) (soon bool, err error) {
 		return true, nil
 	}
 	sent := time.Since(a.start)
-	state := a.opts.State()
 	response, err := a.opts.Heartbeat(ctx, HeartbeatRequest{
-		Broker: broker, Epoch: epoch, Applied: a.opts.Applied(), State: state, LogEnd: a.opts.LogEnd(), WantUnfence: a.isReady.Load() && !shutdown, WantShutdown: shutdown,
+		Broker: broker, Epoch: epoch, Applied: a.opts.Applied(), State: a.opts.State(), LogEnd: a.opts.LogEnd(), WantUnfence: a.isReady.Load() && !shutdown, WantShutdown: shutdown,
 		LeaseMs: a.lease.Milliseconds(), Failure: failure, MayWait: sent < time.Duration(a.recallEndsAt.Load()),
 	})
 	switch {
@@ -404,7 +404,10 @@ func (a *Agent) step(ctx context.Context) (soon bool, err error) {
 		return false, err
 	}
 	if response.Differs != nil {
-		a.giveUp(differenceError(broker, state.Hash, *response.Differs))
+		a.updateSession(sent, HeartbeatResponse{Fenced: true}) // its responses to clients may be wrong
+		if err := a.opts.SettleDifference(); err != nil {
+			a.giveUp(err)
+		}
 		return false, nil
 	}
 	a.updateSession(sent, response)

@@ -1,12 +1,5 @@
 package lifecycle
 
-import (
-	"fmt"
-
-	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/wire"
-)
-
 // compareHash compares a broker's hash of the metadata with the controller's at the same index. It
 // returns the controller's hash if they differ. It returns nil if they are equal, or if one of them
 // is not known.
@@ -20,7 +13,7 @@ func (l *Supervisor) compareHash(r HeartbeatRequest) *StateHash {
 		return nil
 	}
 	l.differentHashes.Add(1)
-	l.opts.Log.Error("the metadata of a broker differs from the controller's at the same index; the broker must stop", "broker", r.Broker, "index", r.State.Index, "hash", r.State.Hash, "ours", ours)
+	l.opts.Log.Error("the metadata of a broker differs from the controller's at the same index; the broker asks the voters which is right", "broker", r.Broker, "index", r.State.Index, "hash", r.State.Hash, "ours", ours)
 	return &StateHash{r.State.Index, ours}
 }
 
@@ -33,20 +26,3 @@ func (l *Supervisor) HashComparisons() (equal, different int64) {
 // OlderCopyHint is a part of the errors of a node whose metadata differs from the controller's.
 const OlderCopyHint = "If another node has returned from an older copy of its disk, keep this directory: it may have the only copy of records. " +
 	"See 'A node returns from an older copy' in 'kraftgo manual repair'"
-
-// differenceError explains why a broker stops: its metadata differs from the controller's.
-func differenceError(id wire.BrokerID, brokerHash metadata.Hash, controllerHash StateHash) error {
-	return fmt.Errorf("the metadata of broker %d is not that of the controller: at index %d it has hash %s, the controller's %s. "+
-		"The broker stops, because its responses to clients may be wrong. %s. Otherwise start it again; if this comes back, its copy of the metadata is damaged on disk: "+
-		"remove the node ('kraftgo node decommission %d --watch'), and join it anew with an empty directory", id, controllerHash.Index, brokerHash, controllerHash.Hash, OlderCopyHint, id)
-}
-
-// ReportDifference is called when this broker has found that its metadata has another hash than the
-// controller's at the same index. It ends the heartbeats, and calls OnGiveUp of the [AgentOptions]
-// with the reason.
-func (a *Agent) ReportDifference(brokerHash, controllerHash StateHash) {
-	a.mu.Lock()
-	broker := a.mu.registered.Broker
-	a.mu.Unlock()
-	a.giveUp(differenceError(broker, brokerHash.Hash, controllerHash))
-}

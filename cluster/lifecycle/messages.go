@@ -65,7 +65,7 @@ type HeartbeatResponse struct {
 	// of this broker.
 	Soon bool `json:"Soon"`
 	// Differs is set if the broker's hash of the metadata (State in the request) is not the
-	// controller's at the same index. It has the controller's hash. The broker must stop.
+	// controller's at the same index. It has the controller's hash. The broker must not serve clients.
 	Differs *StateHash `json:"Differs"`
 	// WantsLease says that the broker is to use [shortLease] from now on, unless an operator has set its
 	// session. It is set from [metadata.LevelOfLeases] on.

@@ -37,9 +37,7 @@
 //     OpenStore returns an error and changes nothing;
 //   - the source of a command has another state than this broker at the same index: the command
 //     takes effect. Then the Puller calls [PullerOptions.OnDifference], and turns to the next
-//     source. If the source with the other state is the controller, the node stops. Otherwise it is
-//     not known which of the two states is wrong, until both brokers have sent their hashes to the
-//     controller;
+//     source. It is not known here which of the two states is wrong: a majority of the voters decides;
 //   - the source has applied fewer commands than this broker, or sends a command whose term is
 //     lower than that of an earlier command: the Puller does not use its response, and turns to the
 //     next source;

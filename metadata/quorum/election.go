@@ -94,13 +94,28 @@ func (q *Quorum) replaceDeadLeader() {
 	if !isDead {
 		return
 	}
-	turn := min(q.opts.turn()+roundTripsOfTurn*roundTrip, q.opts.patience())
+	q.standInTurn(leader, term, rank, min(q.opts.turn()+roundTripsOfTurn*roundTrip, q.opts.patience()), "the controller is dead", address)
+}
+
+// Depose makes this node stand for election against a leader that still runs, unless this node has no vote
+// or follows another one by its turn. The election may fail.
+func (q *Quorum) Depose(leader wire.UUID) {
+	term := q.Term()
+	present, address, err := q.Leader()
+	if rank, votes := q.rankAfter(leader); err == nil && votes && present == leader {
+		q.standInTurn(leader, term, rank, q.opts.turn(), "the controller has other metadata than most voters", address)
+	}
+}
+
+// standInTurn waits for the voters with a lower rank. Then this node stands for election, unless the leader of
+// term was replaced meanwhile. reason and the leader's address are for the log.
+func (q *Quorum) standInTurn(leader wire.UUID, term wire.Term, rank int, turn time.Duration, reason, address string) {
 	q.pause(time.Duration(rank) * turn)
 	if q.Term() != term { // another voter has stood, and fails only if its log is too short
 		q.pause(turn)
 	}
 	if now, _, _ := q.Leader(); q.Term() <= term+1 && (now.IsZero() || now == leader && q.Term() == term) && q.raft.State() == raft.Follower && !q.isClosing.Load() {
-		q.opts.Logger.Info("the controller is dead; this node stands for election", "address", address)
+		q.opts.Logger.Info(reason+"; this node stands for election", "address", address)
 		q.trans.campaign(raft.ServerID(q.opts.ID.String()))
 	}
 }

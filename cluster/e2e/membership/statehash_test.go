@@ -1,13 +1,21 @@
 package membership
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
+	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -87,6 +95,61 @@ func TestANodeWithOtherMetadataStops(t *testing.T) {
 		}
 	}
 	nodetest.CreateTopic(t, a, "after", 1, nil) // the first node still works
+}
+
+// The node with the wrong metadata has the longest log, and so becomes the controller. The two intact
+// voters replace it, and only it stops.
+func TestAControllerDoesNotOverruleTheOtherVoters(t *testing.T) {
+	wait.Long(t)
+	t.Parallel()
+	nodes := nodetest.StartThree(t)
+	wait.Until(t, "three nodes vote", func() bool { return len(nodetest.Voters(t, nodes[0])) == 3 })
+	damaged, parts := nodes[0], hooks.PartsOf(nodes[0].Node())
+	shared := parts.Metadata().Snapshot()
+	nodes[1].Stop()
+	nodes[2].Stop()
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	_, _ = parts.Quorum().Propose(ctx, metadata.Command{Term: parts.Quorum().Term()}) // no other voter gets it
+	damaged.Stop()
+	for _, n := range nodes { // a voter that lacked this state would fetch the controller's
+		storeFetched(t, filepath.Join(n.Dir(), "metadata"), shared)
+	}
+	replaceMetadata(t, filepath.Join(damaged.Dir(), "metadata"))
+
+	errs := make([]error, len(nodes))
+	var starts sync.WaitGroup
+	for i, n := range nodes {
+		starts.Go(func() { errs[i] = n.Resume() })
+	}
+	starts.Wait()
+	if err := errors.Join(errs[1:]...); err != nil {
+		t.Fatalf("an intact node does not start: %v", err)
+	}
+	if errs[0] == nil {
+		errs[0] = <-damaged.Failed()
+		damaged.Stop()
+	}
+	nodetest.WantError(t, errs[0], "is not that of the controller", "2 of 3 voters")
+	if _, err := kadm.NewClient(nodetest.Client(t, nodes[1])).CreateTopic(nodetest.Context(t), 1, 2, nil, "after"); err != nil {
+		t.Errorf("the intact nodes do not work: %v", err)
+	}
+}
+
+// storeFetched gives a stopped node a snapshot, unless it has fetched newer metadata.
+func storeFetched(t *testing.T, dir string, snapshot *metadata.Snapshot) {
+	t.Helper()
+	local := feed.NewLocalCopy(feed.Options{})
+	defer local.Close()
+	store, _, err := feed.OpenStore(dir, local)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b bytes.Buffer
+	_, err = snapshot.WriteTo(&b)
+	if err := errors.Join(err, local.Restore(&b), store.WriteSnapshot(local), store.Close()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // replaceMetadata changes the metadata in the directory of a stopped node, but not its index. The
