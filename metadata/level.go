@@ -257,6 +257,10 @@ const LevelOfDefaultTiering int16 = 6
 // by the cluster. So it is deleted, backed up and restored with them. Clients neither see nor set it.
 const TieredByDefaultKey = "kraftgo.tiered.by.default"
 
+// LevelOfChecksums is the lowest level at which checkpoint files and indexes of aborted transactions have
+// checksums, and voters replace the metadata entries that lack one.
+const LevelOfChecksums int16 = 7
+
 // LevelOfTopicPolicies is the lowest level at which every controller enforces the settings cluster.topic.policy.*.
 const LevelOfTopicPolicies int16 = 6
 

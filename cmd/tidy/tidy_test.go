@@ -33,7 +33,7 @@ var impureImports = []string{"os", "net", "sync", "log", "log/slog", "math/rand"
 // forbidden lists packages that no file may import, each with the reason.
 var forbidden = map[string]string{
 	"github.com/twmb/franz-go/pkg/kfake": "a fake broker: tests use real brokers of kraftgo and Kafka",
-	"github.com/boltdb/bolt":             "crashes under the race detector; raft-boltdb/v2 with bbolt takes its place",
+	"github.com/boltdb/bolt":             "crashes under the race detector; bbolt takes its place",
 }
 
 // file is a Go file of the tree.

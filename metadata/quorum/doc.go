@@ -4,7 +4,7 @@
 //
 // # Files, in the directory given to [Open]
 //
-//	raft.db      the raft log, term and vote (bbolt, through raft-boltdb); each write is synced
+//	raft.db      the raft log, term and vote (bbolt), with checksums; each write is synced
 //	snapshots/   the newest two metadata snapshots; raft makes one when the log has grown
 //	stale        an empty file: other voters have gone on without this sole voter, and Open fails
 //
@@ -42,6 +42,9 @@
 //   - on a follower, raft deletes entries that the leader does not have, and then cannot write the
 //     leader's entries in their place: raft would continue as if the deleted entries were still in
 //     its log. Instead it is shut down, and [Options.Fatal] is called;
+//   - a file is damaged: [Open] returns [ErrDamaged], unless a snapshot has replaced the damaged
+//     entries, or the log can replace the damaged snapshot. If raft reads a damaged entry later, it is
+//     shut down, and [Options.Fatal] is called;
 //   - a member has a new address: raft connects to the address that [Options.Resolve] returns;
 //   - another node listens at a member's address: this node does not use the connection, since each
 //     address in raft's configuration includes the id of the member;

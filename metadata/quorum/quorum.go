@@ -16,9 +16,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	bolt "go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/feed"
@@ -66,8 +63,8 @@ type Options struct {
 	SnapshotInterval  time.Duration // the time between two checks whether a snapshot is due [120 s]
 	TrailingLogs      uint64        // log entries that are kept although the newest snapshot includes them [10240]
 
-	// Store and Snapshots are set by simulations, and Close does not close them. If one is nil,
-	// Open opens it in Dir.
+	// Store and Snapshots are set by simulations, and Close does not close them. If they are nil,
+	// Open opens both in Dir.
 	Store     Store
 	Snapshots raft.SnapshotStore
 
@@ -90,7 +87,7 @@ type Quorum struct {
 	stop         chan struct{}  // closed by Close
 	isClosing    atomic.Bool    // Close was called
 	isStale      atomic.Bool    // see stalevoter.go
-	watchEnded   chan struct{}  // closed when watchLeadership and watchLeader have ended
+	watchEnded   chan struct{}  // closed when the goroutines that Open starts have ended
 
 	placementAtOpen raft.Log // see lastPlacement
 
@@ -118,9 +115,17 @@ func Open(opts Options) (*Quorum, error) {
 	if err := checkNotStale(opts.Dir); err != nil {
 		return nil, err
 	}
-	inner, store, err := openStore(&opts)
-	if err != nil {
-		return nil, err
+	raftLogger := hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Warn, Output: &slogWriter{log: opts.Logger, lastWarned: map[string]time.Time{}}, DisableTime: true})
+	q := &Quorum{opts: opts, storeCloser: io.NopCloser(nil), snapshots: opts.Snapshots, raftEnded: make(chan struct{}), stop: make(chan struct{}), watchEnded: make(chan struct{})}
+	inner := opts.Store
+	var lastUnchecked uint64
+	if inner == nil {
+		file, snapshots, err := openFiles(opts.Dir, opts.Logger, raftLogger)
+		if err != nil {
+			return nil, err
+		}
+		inner, q.storeCloser, q.snapshots = file, file, snapshots
+		lastUnchecked = file.atOpen.lastUnchecked
 	}
 	if opts.wrapStore != nil {
 		inner = opts.wrapStore(inner)
@@ -128,64 +133,46 @@ func Open(opts Options) (*Quorum, error) {
 	if opts.MakeRoom != nil {
 		inner = roomyStore{inner, opts.MakeRoom}
 	}
-	q := &Quorum{opts: opts, storeCloser: store, raftEnded: make(chan struct{}), stop: make(chan struct{}), watchEnded: make(chan struct{})}
 	q.guarded = newGuardedStore(inner, opts.WriteDeadline, opts.Logger, q.stopRaft)
 	q.mu.changed = make(chan struct{})
 	q.placementAtOpen = lastPlacement(inner, opts.Metadata.Image().Index())
-	if err := q.startRaft(); err != nil {
-		return nil, errors.Join(err, q.guarded.close(), store.Close())
+	cached, err := raft.NewLogCache(512, raftLog{q.guarded})
+	if err == nil {
+		err = q.startRaft(cached, raftLogger)
+	}
+	if err != nil {
+		return nil, errors.Join(err, q.guarded.close(), q.storeCloser.Close())
 	}
 	go func() {
 		defer close(q.watchEnded)
 		var watching sync.WaitGroup
 		watching.Go(q.watchLeader)
+		if lastUnchecked > 0 {
+			watching.Go(func() { q.replaceUncheckedEntries(cached, lastUnchecked) })
+		}
 		q.watchLeadership()
 		watching.Wait()
 	}()
 	return q, nil
 }
 
-func openStore(o *Options) (Store, io.Closer, error) {
-	if o.Store != nil {
-		return o.Store, io.NopCloser(nil), nil
+// openFiles opens and verifies the log and the snapshots in a directory.
+func openFiles(dir string, log *slog.Logger, raftLogger hclog.Logger) (*logFile, *snapshotFiles, error) {
+	file, err := openLogFile(dir)
+	if err != nil {
+		return nil, nil, err
 	}
-	store, err := raftboltdb.New(raftboltdb.Options{
-		Path: filepath.Join(o.Dir, "raft.db"),
-		BoltOptions: &bolt.Options{
-			NoFreelistSync: true, FreelistType: bolt.FreelistMapType, Timeout: time.Second,
-		},
-	})
-	switch {
-	case err == nil:
-		return store, store, nil
-	case errors.Is(err, bolterrors.ErrTimeout), err.Error() == "timeout":
-		return nil, nil, fmt.Errorf("%w: %s", ErrLocked, o.Dir)
+	snapshots, err := openSnapshotFiles(dir, raftLogger)
+	if err == nil {
+		err = verifyFiles(file, snapshots, log)
 	}
-	return nil, nil, fmt.Errorf("open metadata log in %s: %w", o.Dir, err)
+	if err != nil {
+		return nil, nil, errors.Join(err, file.Close())
+	}
+	return file, snapshots, nil
 }
 
-func openSnapshots(o *Options, logger hclog.Logger) (raft.SnapshotStore, error) {
-	if o.Snapshots != nil {
-		return o.Snapshots, nil
-	}
-	s, err := raft.NewFileSnapshotStoreWithLogger(o.Dir, 2, logger)
-	if err != nil {
-		return nil, fmt.Errorf("open metadata snapshots in %s: %w", o.Dir, err)
-	}
-	return s, nil
-}
-
-func (q *Quorum) startRaft() error {
-	logger := hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Warn, Output: &slogWriter{log: q.opts.Logger, lastWarned: map[string]time.Time{}}, DisableTime: true})
-	snapshots, err := openSnapshots(&q.opts, logger)
-	if err != nil {
-		return err
-	}
-	q.snapshots = snapshots
-	cached, err := raft.NewLogCache(512, q.guarded)
-	if err != nil {
-		return fmt.Errorf("metadata log cache: %w", err)
-	}
+func (q *Quorum) startRaft(cached raft.LogStore, logger hclog.Logger) (err error) {
 	address := memberAddress(q.opts.ID, q.opts.Address)
 	q.trans = newTransport(q.opts, address, logger)
 	cfg := raft.DefaultConfig()
@@ -211,14 +198,14 @@ func (q *Quorum) startRaft() error {
 		cfg.TrailingLogs = q.opts.TrailingLogs
 	}
 	if q.opts.Bootstrap {
-		err := raft.BootstrapCluster(cfg, cached, q.guarded, snapshots, q.trans, raft.Configuration{
+		err := raft.BootstrapCluster(cfg, cached, q.guarded, q.snapshots, q.trans, raft.Configuration{
 			Servers: []raft.Server{{Suffrage: raft.Voter, ID: cfg.LocalID, Address: address}},
 		})
 		if err != nil {
 			return errors.Join(fmt.Errorf("create the metadata quorum: %w", err), q.trans.Close())
 		}
 	}
-	q.raft, err = raft.NewRaft(cfg, (*fsm)(q.opts.Metadata), cached, q.guarded, snapshots, q.trans)
+	q.raft, err = raft.NewRaft(cfg, (*fsm)(q.opts.Metadata), cached, q.guarded, q.snapshots, q.trans)
 	if err != nil {
 		// raft does not return why it could not restore a snapshot.
 		return errors.Join(fmt.Errorf("start raft: %w", cmp.Or(q.opts.Metadata.FatalError(), err)), q.trans.Close())
@@ -441,6 +428,6 @@ func (w *slogWriter) Write(p []byte) (int, error) {
 
 // Exists reports whether there is a metadata log in the directory.
 func Exists(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, "raft.db"))
+	_, err := os.Stat(filepath.Join(dir, logFileName))
 	return err == nil
 }

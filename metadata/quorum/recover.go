@@ -10,8 +10,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	bolt "go.etcd.io/bbolt"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/feed"
@@ -43,7 +41,7 @@ var errGap = errors.New("commands are missing")
 // ReadStoredMetadata returns [metadata.ErrUnknownRecord].
 func ReadStoredMetadata(dir string) (*StoredMetadata, error) {
 	r := &StoredMetadata{}
-	for _, name := range []string{"raft.db", "feed.log", "feed.snapshot"} {
+	for _, name := range []string{logFileName, "feed.log", "feed.snapshot"} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.Size() > 0 && info.ModTime().After(r.Written) {
 			r.Written = info.ModTime()
 		}
@@ -75,27 +73,27 @@ func ReadStoredMetadata(dir string) (*StoredMetadata, error) {
 func (r *StoredMetadata) readSnapshots(dir string, into *feed.LocalCopy) (wire.Index, error) {
 	// If there are no snapshots, stop here: opening the store would create the missing folder, but
 	// nothing in dir may be changed.
-	if _, err := os.Stat(filepath.Join(dir, "snapshots")); errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(dir, snapshotsFolder)); errors.Is(err, os.ErrNotExist) {
 		return 0, nil
 	}
-	store, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, hclog.NewNullLogger())
+	store, err := openSnapshotFiles(dir, hclog.NewNullLogger())
 	if err != nil {
-		return 0, fmt.Errorf("open metadata snapshots in %s: %w", dir, err)
+		return 0, err
 	}
-	list, err := store.List()
+	list, err := store.stored()
 	if err != nil {
 		return 0, fmt.Errorf("list metadata snapshots in %s: %w", dir, err)
 	}
-	for _, meta := range list {
-		_, content, err := store.Open(meta.ID)
+	for _, s := range list {
+		meta, content, err := store.Open(s.id)
 		if err == nil {
 			err = errors.Join(into.Restore(content), content.Close())
 		}
 		if into.FatalError() != nil { // a newer kraftgo wrote the snapshot
-			return 0, fmt.Errorf("metadata snapshot %s in %s: %w", meta.ID, dir, into.FatalError())
+			return 0, fmt.Errorf("metadata snapshot %s in %s: %w", s.id, dir, into.FatalError())
 		}
 		if err != nil {
-			r.Damage = errors.Join(r.Damage, fmt.Errorf("snapshot %s: %w", meta.ID, err))
+			r.Damage = errors.Join(r.Damage, fmt.Errorf("snapshot %s: %w", s.id, err))
 			continue
 		}
 		r.Term = max(r.Term, wire.Term(meta.Term))
@@ -118,39 +116,34 @@ func (r *StoredMetadata) setMembers(c raft.Configuration) error {
 
 // readLog applies the entries of raft's log after the snapshot with the given index. It does not
 // use earlier entries: when raft gets a snapshot from a leader, it keeps its old entries, and there
-// can be a gap between these and the entries after the snapshot.
+// can be a gap between these and the entries after the snapshot. It stops at the first damaged entry
+// that the state lacks, and adds that to r.Damage.
 func (r *StoredMetadata) readLog(dir string, into *feed.LocalCopy, snapshot wire.Index) error {
-	if !Exists(dir) {
-		return nil
-	}
-	store, err := raftboltdb.New(raftboltdb.Options{
-		Path: filepath.Join(dir, "raft.db"), BoltOptions: &bolt.Options{ReadOnly: true, Timeout: time.Second},
+	next := uint64(max(snapshot, into.Image().Index())) + 1 // the first entry that the state lacks
+	var applyErr error
+	scan, err := scanLog(filepath.Join(dir, logFileName), func(l *raft.Log) {
+		if l.Index <= uint64(snapshot) || l.Index > next || applyErr != nil {
+			return
+		}
+		next = max(next, l.Index+1)
+		if err := r.apply(into, l); err != nil {
+			applyErr = fmt.Errorf("metadata log in %s at %d: %w", dir, l.Index, err)
+		}
 	})
 	if err != nil {
-		return fmt.Errorf("open metadata log in %s: %w", dir, err)
-	}
-	defer store.Close()
-	if term, err := store.GetUint64([]byte("CurrentTerm")); err == nil {
-		r.Term = max(r.Term, wire.Term(term))
-	}
-	first, err1 := store.FirstIndex()
-	last, err2 := store.LastIndex()
-	if err := errors.Join(err1, err2); err != nil {
 		return fmt.Errorf("read metadata log in %s: %w", dir, err)
 	}
-	restoredUpTo := max(snapshot, into.Image().Index())
-	first = max(first, uint64(snapshot)+1)
-	if first > uint64(restoredUpTo)+1 && last >= first {
-		return fmt.Errorf("the metadata in %s is damaged: %w, between the indexes %d and %d. To re-create the quorum, use the directory of another node", dir, errGap, restoredUpTo, first)
-	}
-	for i := first; i <= last && i > 0; i++ {
-		var l raft.Log
-		if err := store.GetLog(i, &l); err != nil {
-			return fmt.Errorf("read metadata log in %s at %d: %w", dir, i, err)
-		}
-		if err := r.apply(into, &l); err != nil {
-			return fmt.Errorf("metadata log in %s at %d: %w", dir, i, err)
-		}
+	r.Term = max(r.Term, wire.Term(scan.term))
+	switch {
+	case applyErr != nil:
+		return applyErr
+	case scan.fileDamage != nil:
+		r.Damage = errors.Join(r.Damage, fmt.Errorf("%s may lack changes from index %d on: %w", logFileName, next, scan.fileDamage))
+	case scan.last < next: // the state has all entries
+	case scan.lastDamaged >= next:
+		r.Damage = errors.Join(r.Damage, fmt.Errorf("the changes at the indexes %d to %d of %s are lost: %w", next, scan.last, logFileName, scan.entryDamage))
+	default:
+		return fmt.Errorf("the metadata in %s is damaged: %w, between the indexes %d and %d. To re-create the quorum, use the directory of another node", dir, errGap, next-1, scan.tailStart)
 	}
 	return nil
 }
@@ -179,7 +172,7 @@ func (r *StoredMetadata) apply(into *feed.LocalCopy, l *raft.Log) error {
 func WriteRecovered(dir string, id wire.UUID, address string, state *metadata.State) error {
 	m := state.Image()
 	return writeDirectory(dir, uint64(m.Term()), func() error {
-		store, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, hclog.NewNullLogger())
+		store, err := openSnapshotFiles(dir, hclog.NewNullLogger())
 		if err != nil {
 			return err
 		}
@@ -210,12 +203,12 @@ func writeDirectory(dir string, term uint64, writeRest func() error) (err error)
 			err = fmt.Errorf("write metadata in %s: %w", dir, err)
 		}
 	}()
-	store, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, "raft.db"), BoltOptions: &bolt.Options{Timeout: time.Second}})
+	store, err := openLogFile(dir)
 	if err != nil {
 		return err
 	}
 	if term > 0 {
-		err = store.SetUint64([]byte("CurrentTerm"), term)
+		err = store.SetUint64([]byte(currentTermKey), term)
 	}
 	if err := errors.Join(err, store.Close()); err != nil {
 		return err
