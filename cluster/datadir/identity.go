@@ -2,7 +2,6 @@ package datadir
 
 import (
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -124,7 +124,7 @@ func openIdentity(dir string, foundsCluster bool, joinedCluster string, broker w
 		return newIdentity(joinedCluster, broker)
 	}
 	id := &Identity{}
-	if err := json.Unmarshal(raw, id); err != nil {
+	if err := format.ParseJSON(raw, id); err != nil {
 		return nil, fmt.Errorf("%s is damaged (%w). Restore it, or move the directory away and run 'kraftgo init' or 'kraftgo join' again", filepath.Join(dir, identityName), err)
 	}
 	switch {
@@ -204,11 +204,11 @@ func newIdentity(cluster string, broker wire.BrokerID) (*Identity, error) {
 
 // write writes the identity to meta.json, and makes it durable.
 func (id *Identity) write(dir string) error {
-	b, err := json.MarshalIndent(id, "", "  ")
+	b, err := format.EncodeJSON(id)
 	if err != nil {
 		return fmt.Errorf("encode the node's identity: %w", err)
 	}
-	if err := vfs.WritePrivateFile(filepath.Join(dir, identityName), append(b, '\n')); err != nil {
+	if err := vfs.WritePrivateFile(filepath.Join(dir, identityName), b); err != nil {
 		return fmt.Errorf("write the node's identity: %w", err)
 	}
 	return nil
@@ -256,7 +256,7 @@ func inspect(dir string) (holdsNode, isRemainder bool, err error) {
 		return false, false, err
 	}
 	id := &Identity{}
-	if json.Unmarshal(raw, id) != nil || id.ClusterExists {
+	if format.ParseJSON(raw, id) != nil || id.ClusterExists {
 		// If meta.json is damaged, id.Broker is still 0. So the result is that the directory holds
 		// a member, and the start of the node reports the damage. A node without a broker id (-1)
 		// has not finished its join. It does not count as a member yet, and joins again.

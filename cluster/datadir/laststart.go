@@ -1,10 +1,10 @@
 package datadir
 
 import (
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -39,7 +39,7 @@ func (d *Dir) LastStart() (s LastStart, err error) {
 	name := filepath.Join(d.Path, lastStartName)
 	b, err := readFile(name)
 	if err == nil && b != nil {
-		err = json.Unmarshal(b, &s)
+		err = format.ParseJSON(b, &s)
 	}
 	if err != nil {
 		return s, fmt.Errorf("read the settings of the last start in %s: %w. Remove the file, and start the node with all its settings", name, err)
@@ -49,9 +49,9 @@ func (d *Dir) LastStart() (s LastStart, err error) {
 
 // KeepStart writes s into the directory, and makes it durable.
 func (d *Dir) KeepStart(s LastStart) error {
-	b, err := json.MarshalIndent(s, "", "  ")
+	b, err := format.EncodeJSON(s)
 	if err == nil {
-		err = vfs.WritePrivateFile(filepath.Join(d.Path, lastStartName), append(b, '\n'))
+		err = vfs.WritePrivateFile(filepath.Join(d.Path, lastStartName), b)
 	}
 	if err != nil {
 		return fmt.Errorf("keep the settings of this start: %w", err)

@@ -3,7 +3,6 @@ package datadir
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -60,7 +60,7 @@ func openStopped(path string, inquire Inquire) (*Recovery, error) {
 // the metadata that an interrupted recovery has moved away.
 func (r *Recovery) decodeAndRestore(identity []byte) (err error) {
 	d := r.dir
-	if err := json.Unmarshal(identity, &d.Identity); err != nil {
+	if err := format.ParseJSON(identity, &d.Identity); err != nil {
 		return fmt.Errorf("%s is damaged: %w", filepath.Join(d.Path, identityName), err)
 	}
 	if d.ID, err = wire.ParseUUID(d.Directory); err != nil {

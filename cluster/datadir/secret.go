@@ -2,13 +2,13 @@ package datadir
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -110,7 +110,7 @@ func ReadSecrets(dir string, given []byte) (s Secrets, err error) {
 	name := filepath.Join(dir, knownSecretsName)
 	b, err := readFile(name)
 	if err == nil && len(b) > 0 {
-		err = json.Unmarshal(b, &s)
+		err = format.ParseJSON(b, &s)
 	}
 	if err != nil {
 		return s, fmt.Errorf("read the secrets that the last start has kept: %w. Remove %s once all nodes have the same secret", err, name)
@@ -129,7 +129,7 @@ func (d *Dir) KeepSecrets(s Secrets, replace bool) error {
 	if len(s.Known) == 0 {
 		return nil
 	}
-	b, err := json.Marshal(s)
+	b, err := format.EncodeJSON(s)
 	if err != nil {
 		return fmt.Errorf("keep the cluster's secrets: %w", err)
 	}
@@ -137,7 +137,7 @@ func (d *Dir) KeepSecrets(s Secrets, replace bool) error {
 		name    string
 		content []byte
 		replace bool
-	}{{knownSecretsName, b, true}, {SecretName, s.Known[0], replace}} {
+	}{{knownSecretsName, bytes.TrimSpace(b), true}, {SecretName, s.Known[0], replace}} {
 		name := filepath.Join(d.Path, f.name)
 		kept, err := readFile(name)
 		if err == nil && (bytes.Equal(bytes.TrimSpace(kept), f.content) || len(kept) > 0 && !f.replace) {

@@ -1,7 +1,6 @@
 package logdirs
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -46,7 +46,7 @@ func readList(fsys vfs.FS, first string) (l list, err error) {
 	if err != nil {
 		return l, err
 	}
-	if err := json.Unmarshal(b, &l); err != nil {
+	if err := format.ParseJSON(b, &l); err != nil {
 		return l, fmt.Errorf("%s is damaged: %w. This file lists the log directories of the broker, except the first one. Write the file again: set HasLost to false, and write into Directories an object for each of these log directories, with Path, ID (from the first line of the directory's kraftgo.manifest) and Mount (where its file system is mounted)", name, err)
 	}
 	return l, nil
@@ -63,11 +63,11 @@ func Others(fsys vfs.FS, first string) (paths []string, err error) {
 
 // writeListLocked writes listFile. s.mu must be locked.
 func (s *Set) writeListLocked() error {
-	b, err := json.MarshalIndent(s.list, "", "  ")
+	b, err := format.EncodeJSON(s.list)
 	if err != nil {
 		return err
 	}
-	return vfs.WriteFile(s.options.First.FS, s.first.Dir()+"/"+listFile, append(b, '\n'))
+	return vfs.WriteFile(s.options.First.FS, s.first.Dir()+"/"+listFile, b)
 }
 
 // knownLocked returns what is known of the directory at a path, or nil if the broker has never used

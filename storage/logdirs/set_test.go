@@ -167,7 +167,7 @@ func TestAMissingDiskIsAwaited(t *testing.T) {
 	}
 	elsewhere := b.second + "-unmounted"
 	if err := errors.Join(os.Rename(b.second, elsewhere), os.Mkdir(b.second, 0o700),
-		os.WriteFile(list, []byte(strings.Replace(string(text), `"Mount": "`, `"Mount": "/missing`, 1)), 0o600)); err != nil {
+		os.WriteFile(list, []byte(strings.NewReplacer(`"Mount": "`, `"Mount": "/missing`, `"checksum"`, `"edited"`).Replace(string(text))), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	unused, _, err := disk.Open(disk.Options{Dir: b.second})

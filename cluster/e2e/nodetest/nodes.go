@@ -144,6 +144,7 @@ func EditMetaJSON(t *testing.T, dir string, change func(m map[string]any)) {
 		t.Fatal(err)
 	}
 	change(m)
+	delete(m, "checksum")
 	if b, err = json.Marshal(m); err != nil {
 		t.Fatal(err)
 	}

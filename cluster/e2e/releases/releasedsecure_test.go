@@ -75,7 +75,7 @@ func relocateSecondLogDirectory(t *testing.T, dir string) {
 	if err := json.Unmarshal(b, &list); err != nil || len(list.Directories) != 1 {
 		t.Fatalf("%s has %s (%v), want one directory", name, b, err)
 	}
-	if err := os.WriteFile(name, []byte(strings.Replace(string(b), list.Directories[0].Path, filepath.Join(dir, "second"), 1)), 0o600); err != nil {
+	if err := os.WriteFile(name, []byte(strings.NewReplacer(list.Directories[0].Path, filepath.Join(dir, "second"), `"checksum"`, `"edited"`).Replace(string(b))), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }

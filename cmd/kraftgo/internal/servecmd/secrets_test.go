@@ -151,7 +151,7 @@ func TestSecureClusterWithAKeyDirectory(t *testing.T) {
 	commandtest.ReadReady(t, founder)
 	founder.Signal(t, syscall.SIGKILL)
 	founder.WaitForExit(t, -1)
-	commandtest.WritePrivate(t, first, "meta.json", strings.Replace(string(mustRead(t, filepath.Join(first, "meta.json"))), `"founded": true`, `"founded": false`, 1))
+	commandtest.WritePrivate(t, first, "meta.json", strings.NewReplacer(`"founded": true`, `"founded": false`, `"checksum"`, `"edited"`).Replace(string(mustRead(t, filepath.Join(first, "meta.json")))))
 	nodeEnds(t, sh, "founding was interrupted", "run", "--data", first, "--expect", "1", "--internal", "127.0.0.1:0")
 
 	commandtest.ReadReady(t, sh.Start(t, secureRun(first, gossip, "--expect", "1", keyFlag)...))
