@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kraftgo/kraftgo/wire"
@@ -100,6 +101,47 @@ func TestADamagedStoreIsRecreated(t *testing.T) {
 		}
 	}
 	checkStartsEmpty(t, nextStart)
+}
+
+// Pebble takes a damaged record of its manifest for the end. The store must not go on without that table,
+// but with the later changes in Pebble's log.
+func TestAStoreWithADamagedManifestIsRecreated(t *testing.T) {
+	fs := vfs.NewMem()
+	s, err := OpenFS("offsets", fs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for next := range wire.Offset(2) {
+		b := s.Partition(ConsumerOffsets, 3).NewBatch()
+		b.Set([]byte{byte(next)}, []byte("value"))
+		if err := b.Commit(Applied{Next: next + 1}); err != nil {
+			t.Fatal(err)
+		}
+		if next == 0 {
+			if err := dbOf(s).Flush(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	store, err := pebble.Peek("offsets", fs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := fs.OpenReadWrite(store.ManifestFilename, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := io.ReadAll(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.WriteAt([]byte{b[len(b)-1] ^ 1}, int64(len(b)-1)); err != nil || f.Close() != nil {
+		t.Fatal(err)
+	}
+	checkStartsEmpty(t, fs)
 }
 
 // A store that lacks one of its files is re-created too.

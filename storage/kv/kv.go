@@ -96,6 +96,8 @@ func openStore(dir string, disk vfs.FS, makeRoom func(error) bool, onFault func(
 	var err error
 	if _, statErr := fs.Stat(dir + damagedSuffix); statErr == nil {
 		err = errors.Join(fs.RemoveAll(dir), fs.Remove(dir+damagedSuffix))
+	} else if hasDamagedManifest(dir, fs) {
+		err = fs.RemoveAll(dir)
 	}
 	var db *pebble.DB
 	if err == nil {
