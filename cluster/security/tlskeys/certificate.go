@@ -35,7 +35,10 @@ func parseCertificate(der []byte) (*x509.Certificate, error) {
 	}
 	s := &outline.Signed
 	c = &x509.Certificate{Raw: der, RawIssuer: s.Issuer.FullBytes, RawSubject: s.Subject.FullBytes, NotBefore: s.Validity.NotBefore, NotAfter: s.Validity.NotAfter}
-	c.PublicKey, _ = x509.ParsePKIXPublicKey(s.PublicKey.FullBytes) // nil: its kind is not supported
+	// With an error, the key may be a typed nil pointer, with which a comparison would panic.
+	if key, err := x509.ParsePKIXPublicKey(s.PublicKey.FullBytes); err == nil {
+		c.PublicKey = key
+	}
 	return c, nil
 }
 

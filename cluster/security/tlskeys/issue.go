@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
+	"strings"
 	"time"
 )
 
@@ -20,6 +21,9 @@ import (
 // certificate that is issued at 12:00 is valid from 11:00. So machines whose clocks are slow accept
 // it.
 const clockSkew = time.Hour
+
+// authorityName begins the name of each authority that NewAuthority makes.
+const authorityName = "kraftgo CA "
 
 // Authority issues certificates for the nodes and users of a cluster.
 type Authority struct{ certificate tls.Certificate }
@@ -38,7 +42,7 @@ func NewAuthority(lifetime time.Duration) (*Authority, error) {
 	template := &x509.Certificate{
 		// While one authority replaces another, a trust store has the certificates of both. The
 		// date distinguishes their names.
-		Subject:               pkix.Name{CommonName: "kraftgo CA " + now.UTC().Format(time.DateOnly)},
+		Subject:               pkix.Name{CommonName: authorityName + now.UTC().Format(time.DateOnly)},
 		NotAfter:              now.Add(lifetime),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true,
@@ -74,6 +78,12 @@ func ReadAuthority(certificate, key []byte) (*Authority, error) {
 	}
 	if !pair.Leaf.IsCA {
 		return nil, errors.New("its certificate is not that of an authority")
+	}
+	// No client would accept what a corrupt authority issues. Only our own are known to have signed themselves.
+	leaf := pair.Leaf
+	isOurs := strings.HasPrefix(leaf.Subject.CommonName, authorityName) || strings.HasPrefix(leaf.Issuer.CommonName, authorityName)
+	if isOurs && leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) != nil {
+		return nil, errors.New("its certificate is corrupt: it does not match its own signature")
 	}
 	if fault := validityFault(pair.Leaf, time.Now()); fault != "" {
 		return nil, errors.New("its certificate " + fault)
