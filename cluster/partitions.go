@@ -102,6 +102,9 @@ func (n *Node) openStorage() error {
 	for _, damage := range report.WALDamage {
 		n.log.Error("the write-ahead log was corrupt: check the disk, and see 'A power cut' in 'kraftgo manual repair'", "file", damage.File, "from", damage.From, "to", damage.To)
 	}
+	for _, file := range report.DamagedFiles {
+		n.log.Error("a file was corrupt, and is rebuilt; check the disk, and repeat a trim from just before a crash", "file", file)
+	}
 	if report.Restored > 0 {
 		n.log.Info("records restored from the write-ahead log", "bytes", report.Restored)
 	}

@@ -79,7 +79,7 @@ func (l *Log) writeCheckpoint(active *logSegment, newSnapshot *snapshot) error {
 		}
 	}
 	if b := l.epochs.encode(); b != nil {
-		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, b); err != nil {
+		if err := l.writeEpochs(b); err != nil {
 			l.epochs.markChanged()
 			return err
 		}
@@ -100,4 +100,12 @@ func (l *Log) checkRoom() error {
 		return nil
 	}
 	return l.config.CheckRoom()
+}
+
+// writeEpochs writes what [epochCache.encode] has returned, durably.
+func (l *Log) writeEpochs(content []byte) error {
+	if l.config.AddsChecksums() {
+		content = format.AddChecksum(content)
+	}
+	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, content)
 }

@@ -321,18 +321,17 @@ var errStop = errors.New("stop")
 // their positions. The parameter isLast is true for the last one of the segment. eachBatch skips the
 // batches in w.outdated, and counts them as removed. A batch that is out of place is an error.
 func (w *cleaningWork) eachBatch(s *logSegment, from wire.Offset, visit func(h batch.Header, position int64, isLast bool) error) error {
-	position, size := int64(0), s.Size()
-	if from > s.Base {
-		var err error
-		if position, err = s.StartBeforeOffset(from); err != nil {
-			return err
-		}
-	}
 	f, err := s.OpenLog()
 	if err != nil {
 		return err
 	}
 	defer f.Release()
+	position, size := int64(0), s.Size()
+	if from > s.Base {
+		if position, err = s.CheckedStartBeforeOffset(f, from); err != nil {
+			return err
+		}
+	}
 	r := segment.NewScanner(pacedReader{f, w.pace}, size)
 	for next := s.Base; position < size; {
 		if run, ok := w.outdated.takeAt(s, position); ok {

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/storage/format"
-	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -48,7 +46,7 @@ func (l *Log) storeEpochsAheadLocked(epochs []wire.EpochStart) error {
 	l.epochs.markChanged() // the append may fail, and the next checkpoint then corrects the file
 	err := l.makeDirLocked()
 	if err == nil {
-		err = vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, ahead.encode())
+		err = l.writeEpochs(ahead.encode())
 	}
 	if err != nil {
 		return l.failUnlessFull(fmt.Errorf("store the leader epochs of %s: %w", l.config.Dir, err))

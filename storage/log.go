@@ -454,6 +454,9 @@ func (l *Log) removeNames(names ...string) error {
 }
 
 func (c Config) withDefaults() Config {
+	if c.AddsChecksums == nil {
+		c.AddsChecksums = func() bool { return false }
+	}
 	if c.FS == nil {
 		c.FS = vfs.OS
 	}

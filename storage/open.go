@@ -42,7 +42,7 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	l.wal = walWriter{log: l, minWriteback: minWritebackOf(c.Dir), walEnd: noOffset, durableByDeletion: noOffset}
 	l.snapshots = snapshotFiles{fs: c.FS, dir: c.Dir, checkpoint: noOffset}
 	l.suspect = suspectMark{log: l, damagedAt: noOffset}
-	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, FindAborted: func(s *segment.Segment) ([]segment.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
+	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, AddsChecksums: c.AddsChecksums, FindAborted: func(s *segment.Segment) ([]segment.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
 	l.compacted.fs, l.compacted.dir, l.epochEnds = c.FS, c.Dir, l.EpochEndOffset
 	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
 	l.mu.options = o
@@ -369,6 +369,9 @@ func (p *opener) loadEpochs(limit wire.Offset) (lost bool, err error) {
 	}
 	if b == nil || l.epochs.decode(b) != nil {
 		return true, nil
+	}
+	if l.config.AddsChecksums() && !format.HasCheckpointSum(b) {
+		l.epochs.markChanged() // an idle log might never write the file again
 	}
 	p.storedEpochs = l.epochs.appendFrom(nil, 0)
 	l.epochs.cutEnd(limit)

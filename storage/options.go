@@ -177,6 +177,9 @@ type Config struct {
 	CheckRoom func() error
 	// KeepTierMark stores Kept.Tier. Only the removal of a mark must be durable when it returns.
 	KeepTierMark func(TierMark) error
+	// AddsChecksums reports whether the files in Kafka's formats get checksums when they are written.
+	// Releases up to 0.6 do not keep these current. It must be quick. nil: never.
+	AddsChecksums func() bool
 }
 
 // Kept is what the log directory remembers of a log. It is stored outside the log's own files.

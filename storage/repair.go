@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/segment"
-	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -213,7 +211,7 @@ func (w *repairer) copySegment(old *logSegment, m *logcopy.Mending) error {
 func (w *repairer) storeBeforeReplacing(after logcopy.Compaction) error {
 	l := w.log
 	if b := l.epochs.encode(); b != nil {
-		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, b); err != nil {
+		if err := l.writeEpochs(b); err != nil {
 			l.epochs.markChanged()
 			return err
 		}

@@ -119,7 +119,7 @@ func (l *Log) swapFiles(old []*segment.Segment, s *segment.Segment) error {
 	if err := fsys.Rename(s.LogName+format.SwapSuffix, s.LogName); err != nil {
 		return err
 	}
-	for _, suffix := range []string{segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix} {
+	for _, suffix := range segment.IndexSuffixes {
 		if err := fsys.Rename(s.Path+suffix+segment.CleanedSuffix, s.Path+suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -133,7 +133,7 @@ func (l *Log) swapFiles(old []*segment.Segment, s *segment.Segment) error {
 // and the producer snapshot, which stays valid.
 func (l *Log) removeReplaced(bases []wire.Offset) error {
 	for i := len(bases) - 1; i >= 0; i-- {
-		suffixes := []string{segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix}
+		suffixes := slices.Clone(segment.IndexSuffixes)
 		if i > 0 {
 			suffixes = append(suffixes, format.SnapshotSuffix, segment.LogSuffix)
 		}

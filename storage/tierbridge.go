@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -151,15 +150,15 @@ func (b *Bridge) Attach() error {
 func (b *Bridge) storeLocked(s *segment.Segment) error {
 	l := b.log
 	l.epochs.prepend(b.epochs, b.to)
-	if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, l.epochs.encode()); err != nil {
+	if err := l.writeEpochs(l.epochs.encode()); err != nil {
 		return err
 	}
 	if err := l.saveStartLocked(b.from); err != nil {
 		return err
 	}
-	for _, suffix := range []string{segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix, segment.LogSuffix} {
+	for _, suffix := range append(slices.Clone(segment.IndexSuffixes), segment.LogSuffix) {
 		err := l.config.FS.Rename(s.Path+suffix+segment.CleanedSuffix, s.Path+suffix)
-		if suffix == segment.TxnIndexSuffix && errors.Is(err, fs.ErrNotExist) {
+		if (suffix == segment.TxnIndexSuffix || suffix == segment.TxnSumSuffix) && errors.Is(err, fs.ErrNotExist) {
 			continue // no transaction was aborted
 		}
 		if err := errors.Join(err, l.config.FS.SyncDir(l.config.Dir)); err != nil {

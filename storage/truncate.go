@@ -249,7 +249,7 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) e
 		}
 	}
 	if b := l.epochs.encode(); b != nil {
-		if err := vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, b); err != nil {
+		if err := l.writeEpochs(b); err != nil {
 			return err
 		}
 	}

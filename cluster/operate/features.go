@@ -193,10 +193,10 @@ var beginsAtLevel = map[int16][]string{
 		"topic policies",
 	},
 	7: {
-		"a feature level that release 0.6 does not support, so that no node can go back to it",
 		"fewer leaderships for a broker that cannot use the bucket of the backup, and a key rotation that replaces no object there",
 		"slow brokers that rejoin the ISRs before they lead again",
 		"new replicas and restores that remember only the producers which have not expired",
+		"checksums in checkpoint files and for the indexes of aborted transactions",
 	},
 }
 

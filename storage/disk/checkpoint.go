@@ -9,6 +9,18 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
+// readOffsets reads both checkpoint files. It adds those that are damaged to the report, and also the offsets file.
+func (d *Disk) readOffsets(report *Report) (err error) {
+	fsys, dir := d.options.FS, d.options.Dir
+	if d.recoveryPoints, err = readCheckpoint(fsys, dir+"/"+format.RecoveryPointFile, report); err != nil {
+		return err
+	}
+	if d.logStarts, err = readCheckpoint(fsys, dir+"/"+format.LogStartFile, report); err != nil {
+		return err
+	}
+	return d.offsets.reportDamage(dir, report)
+}
+
 // readCheckpoint reads a file that has one offset for each log, in Kafka's format. It returns the
 // offsets by the name of the log's directory. If the file is missing, there are no offsets.
 //
@@ -16,7 +28,7 @@ import (
 // necessary, and nothing is lost. The log starts are also in the offsets file. But if Apache Kafka
 // wrote the directory, they are only in the checkpoint file. If that file is damaged, records that
 // clients have deleted can be read again.
-func readCheckpoint(fsys vfs.FS, name string) (map[string]wire.Offset, error) {
+func readCheckpoint(fsys vfs.FS, name string, report *Report) (map[string]wire.Offset, error) {
 	b, err := vfs.ReadFile(fsys, name, maxSmallFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -24,7 +36,10 @@ func readCheckpoint(fsys vfs.FS, name string) (map[string]wire.Offset, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, _ := format.ParseLogOffsets(b) // see above
+	list, err := format.ParseLogOffsets(b)
+	if err != nil && len(b) > 0 { // Kafka creates the file before it has something to write
+		report.DamagedFiles = append(report.DamagedFiles, name)
+	}
 	offsets := make(map[string]wire.Offset, len(list))
 	for _, o := range list {
 		offsets[wire.TopicPartition{Topic: o.Topic, Partition: o.Partition}.String()] = o.Offset
@@ -45,9 +60,16 @@ func (d *Disk) writeCheckpoints() error {
 		}
 	}
 	d.mu.RUnlock()
-	fsys, dir := d.options.FS, d.options.Dir
-	if err := vfs.WriteFile(fsys, dir+"/"+format.RecoveryPointFile, format.EncodeLogOffsets(points)); err != nil {
+	if err := d.writeCheckpointFile(format.RecoveryPointFile, points); err != nil {
 		return err
 	}
-	return vfs.WriteFile(fsys, dir+"/"+format.LogStartFile, format.EncodeLogOffsets(starts))
+	return d.writeCheckpointFile(format.LogStartFile, starts)
+}
+
+func (d *Disk) writeCheckpointFile(file string, rows []format.LogOffset) error {
+	b := format.EncodeLogOffsets(rows)
+	if d.options.AddsChecksums != nil && d.options.AddsChecksums() {
+		b = format.AddChecksum(b)
+	}
+	return vfs.WriteFile(d.options.FS, d.options.Dir+"/"+file, b)
 }

@@ -57,7 +57,7 @@ func TestAnOlderCheckpointDoesNotLowerTheRecoveryPoint(t *testing.T) {
 	if err := d.maintainer.noteCheckpoints([]checkpointResult{*older}); err != nil {
 		t.Fatal(err)
 	}
-	points, err := readCheckpoint(fs, d.Dir()+"/"+format.RecoveryPointFile)
+	points, err := readCheckpoint(fs, d.Dir()+"/"+format.RecoveryPointFile, &Report{})
 	if got, cleanedTo := points[firstReplica.DirName()], r.log.CleanedTo(); err != nil || got < cleanedTo || cleanedTo <= 5 {
 		t.Errorf("the stored recovery point is %d (%v), and the log is cleaned up to %d; want a point that is not below that", got, err, cleanedTo)
 	}

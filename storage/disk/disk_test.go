@@ -431,7 +431,7 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	starts, err := readCheckpoint(fs, "/d/"+format.LogStartFile)
+	starts, err := readCheckpoint(fs, "/d/"+format.LogStartFile, &Report{})
 	if err != nil || starts["one-0"] != 7 {
 		t.Fatalf("start offsets in the checkpoint file: %v, %v; want 7 for one-0", starts, err)
 	}

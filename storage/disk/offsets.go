@@ -1,10 +1,12 @@
 package disk
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"sync"
 	"time"
 
@@ -66,6 +68,26 @@ func (o *offsets) readSlot(slot int, key wire.TopicIDPartition) (data format.Slo
 		return stored, true, nil
 	}
 	return data, false, nil
+}
+
+// reportDamage adds the file to the report if a slot was written, and has a wrong checksum. A power
+// loss cannot tear a slot, since each is within one sector.
+func (o *offsets) reportDamage(dir string, report *Report) error {
+	slots := bufio.NewReader(io.NewSectionReader(o.file, 0, math.MaxInt64))
+	for {
+		var b [format.SlotSize]byte
+		_, err := io.ReadFull(slots, b[:])
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("read %s: %w", format.SlotsFile, err)
+		}
+		if _, isValid := format.ParseSlot(b[:]); !isValid && b != [format.SlotSize]byte{} {
+			report.DamagedFiles = append(report.DamagedFiles, dir+"/"+format.SlotsFile)
+			return nil
+		}
+	}
 }
 
 func (o *offsets) write(slot int, n format.Slot) error {

@@ -118,10 +118,7 @@ func (d *Disk) open() (r Report, err error) {
 		return r, err
 	}
 	d.cleanStop = r.Clean
-	if d.recoveryPoints, err = readCheckpoint(fsys, dir+"/"+format.RecoveryPointFile); err != nil {
-		return r, err
-	}
-	if d.logStarts, err = readCheckpoint(fsys, dir+"/"+format.LogStartFile); err != nil {
+	if err := d.readOffsets(&r); err != nil {
 		return r, err
 	}
 	if err := d.separateSharedSlots(r.Clean); err != nil {
@@ -329,7 +326,7 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 		},
 		WAL: d.wal, Keeper: r.keeper, Schedule: d.options.Schedule, OnFault: d.markFailed, Now: d.options.Now, AgreedTime: d.options.AgreedTime,
 		OnDirty: func() { d.markDirty(r) }, OnRetention: func() { d.markDirty(r) }, OnAppended: d.countAppended,
-		CheckRoom: d.options.Room.CheckCheckpoint, KeepTierMark: r.keeper.keepTierMark,
+		CheckRoom: d.options.Room.CheckCheckpoint, KeepTierMark: r.keeper.keepTierMark, AddsChecksums: d.options.AddsChecksums,
 	}
 	// Older versions store the start after retention only with a checkpoint. None of them opens a
 	// directory that has a position.

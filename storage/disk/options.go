@@ -83,6 +83,7 @@ type Options struct {
 	WALBytes           int64
 	WALFileBytes       int64         // size of the first file, for tests; 0: see [wal.Options]
 	WALMayOverlap      func() bool   // see [wal.Options.MayOverlap]
+	AddsChecksums      func() bool   // see [storage.Config.AddsChecksums]
 	CheckpointInterval time.Duration // between checkpoints of changed logs; default 1 minute
 	// CheckpointBytes is how many bytes may be appended to all logs together before the next
 	// checkpoint begins, even if CheckpointInterval has not passed. Recovery reads what was written
@@ -165,5 +166,8 @@ type Report struct {
 	Lossy     bool
 	Restored  int64 // bytes that only the write-ahead log had, and that were copied into the logs
 	WALDamage []wal.Damage
-	Replicas  map[wire.TopicIDPartition]storage.OpenReport
+	// DamagedFiles are bookkeeping files of which a part was ignored. Records that were deleted shortly
+	// before a crash may be back.
+	DamagedFiles []string
+	Replicas     map[wire.TopicIDPartition]storage.OpenReport
 }

@@ -16,6 +16,9 @@ var ErrCheckpoint = errors.New("not a checkpoint of version 0")
 // version 0, a line with the number of rows, and the rows, whose fields are separated by blanks.
 // The last two fields of a row are numbers that are not negative, of 32 and of 64 bits.
 func parseCheckpoint(b []byte, fields int, visit func(row []string, a int32, b int64) error) error {
+	if err := verifyCheckpoint(b); err != nil {
+		return err
+	}
 	lines := strings.Split(strings.TrimRight(string(b), "\n"), "\n")
 	if len(lines) < 2 || strings.TrimSpace(lines[0]) != "0" {
 		return ErrCheckpoint

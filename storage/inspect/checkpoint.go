@@ -10,15 +10,15 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// parseExactly parses a checkpoint file. Since the file has no checksum, it accepts only the exact
-// bytes that Kafka and kraftgo write for its rows. But it also accepts an empty file, as one
+// parseExactly parses a checkpoint file. Since the file may have no checksum, it accepts only the
+// exact bytes that Kafka and kraftgo write for its rows. But it also accepts an empty file, as one
 // without rows: Kafka creates the file before it has something to write.
 func parseExactly[Row any](b []byte, parse func([]byte) ([]Row, error), encode func([]Row) []byte) ([]Row, error) {
 	if len(b) == 0 {
 		return []Row{}, nil
 	}
 	rows, err := parse(b)
-	if err == nil && !bytes.Equal(b, encode(rows)) {
+	if plain := encode(rows); err == nil && !bytes.Equal(b, plain) && !bytes.Equal(b, format.AddChecksum(plain)) {
 		return nil, fmt.Errorf("%w: its blanks, line ends or numbers are not written as Kafka writes them", format.ErrCheckpoint)
 	}
 	return rows, err

@@ -90,6 +90,9 @@ func (w *dirRepair) writeAborted(base wire.Offset) error {
 			}
 		}
 	}
+	if err := w.fsys.Remove(segment.Path(w.dir, base) + segment.TxnSumSuffix); err != nil && !isNotExist(err) {
+		return err
+	}
 	name := segment.Path(w.dir, base) + txnIndexSuffix
 	if len(b) > 0 {
 		return vfs.WriteFile(w.fsys, name, b)

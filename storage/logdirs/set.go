@@ -157,6 +157,7 @@ func (s *Set) openOthers(report *disk.Report) (err error) {
 		report.Lossy = report.Lossy || found.Lossy
 		report.Restored += found.Restored
 		report.WALDamage = append(report.WALDamage, found.WALDamage...)
+		report.DamagedFiles = append(report.DamagedFiles, found.DamagedFiles...)
 		maps.Copy(report.Replicas, found.Replicas)
 	}
 	var errs []error

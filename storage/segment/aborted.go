@@ -85,13 +85,11 @@ func (s *Segment) loadAbortedLocked() error {
 	if s.txns.mu.loaded {
 		return nil
 	}
-	b, err := readIfExists(s.dir.FS, s.Path+TxnIndexSuffix)
+	entries, exists, isValid, err := s.readAbortedFile()
 	if err != nil && !errors.Is(err, vfs.ErrTooLarge) {
 		return err
 	}
-	entries, isValid := decodeAborted(b, s.Base)
-	isValid = isValid && err == nil
-	if isValid && b == nil {
+	if isValid && !exists {
 		if isValid, err = s.hasIndexFile(); err != nil {
 			return err
 		}
@@ -101,7 +99,7 @@ func (s *Segment) loadAbortedLocked() error {
 		if entries, err = s.dir.FindAborted(s); err != nil {
 			return fmt.Errorf("rebuild %s%s, which is damaged or lost: %w", s.Path, TxnIndexSuffix, err)
 		}
-		written, s.txns.mu.fileIsStale = 0, b != nil
+		written, s.txns.mu.fileIsStale = 0, exists
 	}
 	s.txns.mu.entries, s.txns.mu.written, s.txns.mu.loaded = entries, written, true
 	return nil
@@ -110,12 +108,11 @@ func (s *Segment) loadAbortedLocked() error {
 // ReadAborted reads the entries of the file, also if they are in memory. isValid is false if the
 // file is damaged. A missing file is valid.
 func (s *Segment) ReadAborted() (entries []AbortedEntry, exists, isValid bool, err error) {
-	b, err := readIfExists(s.dir.FS, s.Path+TxnIndexSuffix)
+	entries, exists, isValid, err = s.readAbortedFile()
 	if IsDamage(err) || errors.Is(err, vfs.ErrTooLarge) {
 		return nil, true, false, nil
 	}
-	entries, isValid = decodeAborted(b, s.Base)
-	return entries, b != nil, isValid, err
+	return entries, exists, isValid, err
 }
 
 // hasIndexFile reports whether the segment has its .index file. This shows what it means if there
@@ -277,12 +274,17 @@ func (s *Segment) FlushAborted() error {
 func (s *Segment) writeAborted(entries []AbortedEntry, written int) error {
 	if len(entries) == 0 {
 		s.txns.slot.drop(s.dir.Files)
-		if err := s.dir.FS.Remove(s.Path + TxnIndexSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
+		for _, suffix := range []string{TxnSumSuffix, TxnIndexSuffix} {
+			if err := s.dir.FS.Remove(s.Path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
 		}
 		return nil
 	}
-	return s.writeTail(&s.txns.slot, TxnIndexSuffix, encodeAborted(nil, entries[written:]), written*format.AbortedEntrySize, true)
+	if err := s.writeTail(&s.txns.slot, TxnIndexSuffix, encodeAborted(nil, entries[written:]), written*format.AbortedEntrySize, true); err != nil {
+		return err
+	}
+	return s.writeAbortedSum(entries, "")
 }
 
 // encodeAborted appends the entries of a .txnindex file to b.

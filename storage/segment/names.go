@@ -14,10 +14,15 @@ const (
 	IndexSuffix     = ".index"
 	TimeIndexSuffix = ".timeindex"
 	TxnIndexSuffix  = ".txnindex"
+	TxnSumSuffix    = ".txncrc"
 )
 
-// Suffixes has the suffixes of all files that a segment can have.
-var Suffixes = []string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix}
+var (
+	// IndexSuffixes has the suffixes of the files that can be rebuilt from a segment's batches.
+	IndexSuffixes = []string{IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, TxnSumSuffix}
+	// Suffixes has the suffixes of all files that a segment can have.
+	Suffixes = append([]string{LogSuffix}, IndexSuffixes...)
+)
 
 // Path returns the path of the files of the segment that starts at the offset `base`, without
 // suffix.

@@ -89,6 +89,9 @@ func (r *Replacement) Finish(end wire.Offset, aborted []AbortedEntry) error {
 		if err := r.writeFile(TxnIndexSuffix, encodeAborted(nil, aborted)); err != nil {
 			return err
 		}
+		if err := s.writeAbortedSum(aborted, CleanedSuffix); err != nil {
+			return err
+		}
 	}
 	r.w.end = end
 	r.w.Publish()

@@ -17,10 +17,33 @@ func (s *Segment) BatchAtTimestamp(t wire.Timestamp, from wire.Offset) (Range, e
 		return Range{}, err
 	}
 	first := max(from, s.Base)
-	if ok {
+	if ok && !s.contradicts(entry) {
 		first = max(first, s.absolute(entry.offset))
 	}
 	return s.FindBatch(first, func(h batch.Header) bool { return h.MaxTimestamp() >= t })
+}
+
+// contradicts reports whether the log shows that an entry of the time index is wrong. The index has no
+// checksum, and a timestamp that is too low would let retention delete the segment early. The caller then
+// does without the index, until the scrubber has repaired it. A damaged batch proves nothing.
+func (s *Segment) contradicts(e timeEntry) bool {
+	var isConfirmed bool
+	r, err := s.FindBatch(s.absolute(e.offset), func(h batch.Header) bool {
+		isConfirmed = h.LastOffset() == s.absolute(e.offset) && h.MaxTimestamp() == e.timestamp
+		return true
+	})
+	if err != nil {
+		return false
+	}
+	if r.File == nil {
+		return true
+	}
+	defer r.File.Release()
+	if isConfirmed {
+		return false
+	}
+	_, err = ReadBatch(r.File, r.Position, r.Size)
+	return err == nil
 }
 
 // FirstTimestamp returns the largest timestamp of the segment's first batch. The first record of
@@ -67,12 +90,14 @@ func (s *Segment) readNewestTimestamp() (wire.Timestamp, wire.Offset, error) {
 		if err != nil {
 			return 0, 0, err
 		}
-		if ok {
-			t, at = e.timestamp, s.absolute(e.offset)
-		}
 		o, err := s.floorPosition(size)
 		if err != nil {
 			return 0, 0, err
+		}
+		if ok && !s.contradicts(e) {
+			t, at = e.timestamp, s.absolute(e.offset)
+		} else if ok {
+			o = offsetEntry{}
 		}
 		f, err := s.OpenLog()
 		if err != nil {
@@ -119,7 +144,7 @@ func (s *Segment) FindBatch(from wire.Offset, matches func(batch.Header) bool) (
 	}
 	var r Range
 	size := s.size.Load()
-	position, err := s.StartBeforeOffset(from)
+	position, err := s.CheckedStartBeforeOffset(f, from)
 	if err == nil {
 		_, err = s.Walk(f, position, size, func(h batch.Header, p int64) bool {
 			if h.LastOffset() < from || !matches(h) {

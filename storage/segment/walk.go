@@ -73,6 +73,21 @@ func (s *Segment) StartBeforeOffset(o wire.Offset) (int64, error) {
 	return int64(e.position), err
 }
 
+// CheckedStartBeforeOffset is StartBeforeOffset for a walk that must not miss a batch. If the batch at the
+// position shows that the index is wrong, it returns the start of the segment.
+func (s *Segment) CheckedStartBeforeOffset(f io.ReaderAt, o wire.Offset) (int64, error) {
+	position, err := s.StartBeforeOffset(o)
+	if err != nil || position == 0 {
+		return 0, err
+	}
+	var head [batch.HeaderSize]byte
+	_, _ = f.ReadAt(head[:], position) // a failed read leaves no valid header, and the caller's walk reports it
+	if h, err := batch.ParseHead(head[:]); err != nil || h.BaseOffset() < s.Base || h.BaseOffset() > o {
+		return 0, nil
+	}
+	return position, nil
+}
+
 // StartBeforePosition returns a position at which a batch starts, at or before the given one.
 func (s *Segment) StartBeforePosition(position int64) (int64, error) {
 	e, err := s.floorPosition(position)

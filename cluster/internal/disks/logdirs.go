@@ -357,6 +357,7 @@ func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 		RetentionInterval:  d.opts.Storage.RetentionCheckInterval,
 		ProducersInterval:  d.opts.Storage.ProducerCheckInterval,
 		WALBytes:           d.opts.Storage.WALBytes,
+		AddsChecksums:      func() bool { return d.opts.Metadata.Image().Level() >= metadata.LevelOfChecksums },
 		WALMayOverlap:      func() bool { return d.opts.Metadata.Image().Level() >= metadata.LevelOfOverlappingWrites },
 		OpenFiles:          logFileLimit(directories),
 	}
