@@ -29,6 +29,7 @@ var disasters = map[string]func(*historyRun){
 	"open commits":      refillUnderTransactions,
 	"lost segment":      loseFirstSegments,
 	"lost oldest files": loseOldestFiles,
+	"flipped metadata":  flipMetadataBits,
 	"partial copy":      copyPastDamage,
 }
 
@@ -216,4 +217,14 @@ func loseTierFiles(h *historyRun) {
 	}
 	h.troubleBucket()
 	h.startInAnyOrder(h.nodes, time.Second)
+}
+
+// flipMetadataBits restarts one node after the other with a wrong bit in its metadata, while records are written.
+func flipMetadataBits(h *historyRun) {
+	for range 4 {
+		x, _, _ := h.drawOrder()
+		h.flipMetadataBit(x)()
+		h.awaitInSync()
+		h.write(2)
+	}
 }

@@ -22,6 +22,8 @@
 //   - Nodes have a "slow disk", a "hung disk" or a "lossy link", and with "storage stalls" all disks
 //     hang. The cluster must be unhealthy when a writer has waited for 30 s, and must become healthy
 //     after the last fault.
+//   - A stopped node gets a "flipped bit" in a file of its metadata or its identity, in TestSimulatedMetadata
+//     and in the histories. It must refuse that file by its name, or run with the metadata of the others.
 //   - The write-ahead log is never delayed, so some seeds have none ("no WAL"). Its writes can
 //     overtake each other, and the fault "power" tears one of them.
 //

@@ -66,6 +66,8 @@ type simulation struct {
 	isLarge bool
 	// hasRaftFiles is set for runs that copy or recover data directories. Raft's log is then in these, and has no faults.
 	hasRaftFiles bool
+	// flipsMetadata is set for runs with the fault "flipped bit". Their nodes have raft's files, and take snapshots often.
+	flipsMetadata bool
 
 	mu          sync.Mutex                   // no other lock is taken under it
 	log         bytes.Buffer                 // the logs of all nodes
@@ -521,6 +523,7 @@ var simFaults = map[string]func(s *simulation, x *simNode) (undo func()){
 			x.restartIfAsked()
 		}
 	},
+	"flipped bit": (*simulation).flipMetadataBit,
 	"failing disk": func(s *simulation, x *simNode) func() {
 		x.store.FailAppends(1 + s.random.IntN(5))
 		return func() { x.store.FailAppends(0) }
@@ -590,6 +593,7 @@ var simFamilies = []simFamily{
 	}, 3},
 	{"directories are lost and nodes move", 5, (*simulation).replaceNodes, 2},
 	{"a long partition", 5, (*simulation).longDisconnection, 1},
+	{bitsFlip, 5, func(s *simulation) { s.causeFaults(120*time.Second, "flipped bit") }, 10},
 }
 
 // replaceNodes restarts some nodes in one of two ways: a member with another address, or a new node
@@ -678,6 +682,8 @@ func simulate(t *testing.T, root string, seed uint64) {
 		t: t, seed: seed, random: random, net: simulated.NewNet(rand.New(rand.NewPCG(seed, 2))), root: root, faultCounts: map[string]int{},
 		hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
 	}
+	s.flipsMetadata = family.name == bitsFlip
+	s.hasRaftFiles = s.flipsMetadata
 	s.net.SetLatency(s.between(200*time.Microsecond, 20*time.Millisecond))
 	s.net.SetLoss(random.Float64() * 0.05)
 	for i := range family.nodes {
@@ -754,7 +760,7 @@ func TestSimulatedMetadata(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(root) })
 	first := numberFromEnvironment("SIM_FIRST", 0)
-	for seed := first; seed < first+numberFromEnvironment("SIM_SEEDS", 14); seed++ {
+	for seed := first; seed < first+numberFromEnvironment("SIM_SEEDS", 2*len(simFamilies)); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { simulate(t, root, uint64(seed)) })

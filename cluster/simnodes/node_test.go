@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime/pprof"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -60,9 +61,11 @@ type simNode struct {
 	disk      *simDisk                                  // nil: the node has no partitions
 	wrapConn  func(c net.Conn, address string) net.Conn // for each connection that the node opens; may be nil
 
-	process  atomic.Pointer[simProcess] // nil: none runs
-	started  chan struct{}              // is closed when the start of the process has ended, with or without an error
-	detached bool                       // the process is cut off, as if it had ended; its goroutines may still run
+	process    atomic.Pointer[simProcess] // nil: none runs
+	started    chan struct{}              // is closed when the start of the process has ended, with or without an error
+	flipped    string                     // a path that the next start may refuse as damaged; "": none
+	wasRefused atomic.Bool                // a start has ended for that reason
+	detached   bool                       // the process is cut off, as if it had ended; its goroutines may still run
 }
 
 func (x *simNode) dialer() func(context.Context, string) (net.Conn, error) {
@@ -116,7 +119,10 @@ func (x *simNode) start(kind startKind) {
 	h := hooks.Hooks{
 		IsStepwise: true, Dial: x.dialer(), ClockError: x.clock.Offset, TuneBucketTransport: s.tuneBucketTransport, FirstSessionEpoch: s.firstSessionEpoch,
 		TuneQuorum: func(o *quorum.Options) {
-			o.Store, o.Snapshots, o.SnapshotThreshold, o.TrailingLogs, o.SnapshotInterval = x.store, x.snapshots, 60, 40, 7*time.Second
+			o.SnapshotThreshold, o.TrailingLogs, o.SnapshotInterval = 60, 40, 7*time.Second
+			if !s.hasRaftFiles {
+				o.Store, o.Snapshots = x.store, x.snapshots
+			}
 		},
 		Applied:      func(m *metadata.Image) { s.checkImage(x, m) },
 		OnLeadership: func(term wire.Term) { s.noteController(x, n.Dir().ID, term) },
@@ -134,7 +140,7 @@ func (x *simNode) start(kind startKind) {
 		n.Config.Settings["broker.rack"], h.Applied = fmt.Sprint(x.number%scaleRacks), nil
 		h.TuneQuorum = func(o *quorum.Options) { o.Store, o.Snapshots = x.store, x.snapshots }
 	}
-	if s.hasRaftFiles {
+	if s.hasRaftFiles && !s.flipsMetadata {
 		h.TuneQuorum = func(*quorum.Options) {}
 	}
 	if x.disk != nil {
@@ -157,6 +163,7 @@ func (x *simNode) start(kind startKind) {
 	x.mayStopForDisk.Store(false)
 	x.awaitsRoom.Store(false)
 	mayLackRoom := kind == asMember && x.lacksReserve()
+	flipped := x.flipped
 	x.process.Store(n)
 	go func() {
 		defer close(up)
@@ -166,6 +173,9 @@ func (x *simNode) start(kind startKind) {
 				if _, isFull := cluster.CanStartAgain(err); isFull && mayLackRoom {
 					n.Steps().Cancel()
 					x.awaitsRoom.Store(true)
+				} else if flipped != "" && strings.Contains(err.Error(), flipped) {
+					n.Steps().Cancel()
+					x.wasRefused.Store(true)
 				} else if n.Context().Err() == nil {
 					s.addFailure("node %d does not start: %v", x.number, err)
 				}
