@@ -19,10 +19,18 @@ import (
 const (
 	// maxProbePause is the longest time between two probes.
 	maxProbePause = 30 * time.Second
-	// quickProbes failures in a row are repeated after quickProbePause, so a new node soon has a result.
+	// failedProbePause follows a failure, so that all brokers soon see the end of an outage.
+	failedProbePause = 5 * time.Second
+	// The first quickProbes probes are repeated after quickProbePause, so a new node soon has a result.
 	quickProbes     = 3
 	quickProbePause = time.Second
+	// settleTime must pass after a failure before the bucket counts as usable. By then all brokers have
+	// seen the end of an outage. Otherwise the first ones would get the last ones demoted.
+	settleTime = 2 * (failedProbePause + requestLimit)
 )
+
+// errWriteNotRepeated says that the last write has failed, and that a probe may not write again yet.
+var errWriteNotRepeated = errors.New("no write is due")
 
 // access is the result of the probes.
 type access struct {
@@ -65,9 +73,10 @@ func (s *Service) warnWithoutBucket() {
 type accessProbe struct {
 	*Service
 	outcome
-	hasReached bool  // the backup, since the start
-	writeErr   error // of the last probe that has written
-	lastPoint  int64 // the number of the newest point at the last probe; 0: there was none
+	failedAt   time.Time // of the last failure, also after a success
+	hasReached bool      // the backup, since the start
+	writeErr   error     // of the last probe that has written
+	lastPoint  int64     // the number of the newest point at the last probe; 0: there was none
 }
 
 // watchAccess probes the bucket until ctx ends.
@@ -83,8 +92,11 @@ func (s *Service) watchAccess(ctx context.Context) {
 		}
 		s.access.Store(&next)
 		pause := min(s.interval, maxProbePause)
-		if 0 < p.failures && p.failures < quickProbes {
-			pause = min(pause, quickProbePause)
+		if p.failures > 0 {
+			pause = min(pause, failedProbePause)
+			if !p.hasReached && p.failures < quickProbes {
+				pause = min(pause, quickProbePause)
+			}
 		}
 		if !backoff.Sleep(ctx, pause) {
 			return
@@ -94,13 +106,16 @@ func (s *Service) watchAccess(ctx context.Context) {
 
 // run makes one probe. A bucket fails now and then, so only a lasting failure counts as a lack.
 func (p *accessProbe) run(ctx context.Context) access {
-	b, err := p.openBucket()
-	if err != nil {
-		return access{control.BucketLacking, err.Error()}
+	err := p.try(ctx)
+	if err == errWriteNotRepeated {
+		return p.currentAccess()
 	}
-	p.note(p.try(ctx, b))
+	p.note(err)
+	if err != nil {
+		p.failedAt = time.Now()
+	}
 	switch {
-	case p.err == nil:
+	case time.Since(p.failedAt) >= settleTime:
 		return access{state: control.BucketUsable}
 	case p.lastingProblem(p.interval) != "", !p.hasReached && p.failures >= quickProbes:
 		return access{control.BucketLacking, p.err.Error()}
@@ -108,7 +123,11 @@ func (p *accessProbe) run(ctx context.Context) access {
 	return access{}
 }
 
-func (p *accessProbe) try(ctx context.Context, b *bucket.Bucket) error {
+func (p *accessProbe) try(ctx context.Context) error {
+	b, err := p.openBucket()
+	if err != nil {
+		return err
+	}
 	noted, err := readState(p.Controller.Image())
 	newest := noted.written.Name
 	if err != nil || newest.Number == 0 {
@@ -120,7 +139,7 @@ func (p *accessProbe) try(ctx context.Context, b *bucket.Bucket) error {
 	p.lastPoint = newest.Number
 	ctx, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
-	if !p.leader.hasPreparedWithin(2 * p.interval) { // a preparation makes the same read
+	if !p.leader.hasPreparedWithin(min(2*p.interval, maxProbePause)) { // a preparation makes the same read
 		if _, err := b.Point(ctx, newest); err != nil {
 			return explainUnreadPoint(b, err)
 		}
@@ -130,8 +149,12 @@ func (p *accessProbe) try(ctx context.Context, b *bucket.Bucket) error {
 	if isOwn && (p.doubtsWrites.Swap(false) || p.writeErr != nil) {
 		// No point names this object, so a sweep deletes it.
 		_, p.writeErr = b.PutMetadata(ctx, newest.Number, nil)
+		return p.writeErr
 	}
-	return p.writeErr
+	if p.writeErr != nil {
+		return errWriteNotRepeated
+	}
+	return nil
 }
 
 func explainUnreadPoint(b *bucket.Bucket, err error) error {

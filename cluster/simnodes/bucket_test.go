@@ -4,13 +4,10 @@ package simnodes
 
 import (
 	"context"
-	"errors"
 	"iter"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 )
-
-var errDenied = errors.New("injected: this node has no permission")
 
 // nodeBucket is a bucket as one node uses it.
 type nodeBucket struct {

@@ -4,6 +4,7 @@ package simnodes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -155,14 +156,81 @@ func TestBeforeItsLevelANodeWithoutTheBucketIsOnlyReported(t *testing.T) {
 	})
 }
 
+// foundWithInterval is foundReplicated with another time between points. The nodes start at different
+// times, as after a rolling restart, so their probes of the bucket are not in step.
+func (h *historyRun) foundWithInterval(interval time.Duration) {
+	h.settings[config.BucketInterval] = fmt.Sprint(interval.Milliseconds())
+	h.settings[config.BucketWindow] = fmt.Sprint(time.Hour.Milliseconds())
+	h.foundReplicated()
+	h.pause(2 * time.Second)
+	h.nodes[2].restartWith(config.BucketURL, "s3://simulated")
+	h.awaitInSync()
+}
+
+func (h *historyRun) wantNoBucketDemotion() {
+	h.wantLogged("it gets no leadership that another broker can have", 0)
+}
+
 func TestAnOutageOfTheBucketDemotesNoNode(t *testing.T) {
 	runHistory(t, func(h *historyRun) {
-		h.foundReplicated()
+		h.foundWithInterval(30 * time.Second)
 		h.store.SetFault("fails", 1)
-		h.pause(2 * time.Minute)
+		h.pause(170 * time.Second)
 		h.store.SetFault("", 0)
 		h.awaitWell()
-		h.wantLogged("it gets no leadership that another broker can have", 0)
+		h.pause(time.Minute)
+		h.wantNoBucketDemotion()
+	})
+}
+
+// leaderBesidesController returns a node that is not the controller, and leads a partition.
+func (h *historyRun) leaderBesidesController() *simNode {
+	for _, p := range h.newest().Topic(untieredTopic).Partitions {
+		if x := h.nodes[p.Leader-1]; x != h.controller() {
+			return x
+		}
+	}
+	h.must(errors.New("the controller leads all partitions; want another leader"))
+	return nil
+}
+
+func TestOneFailedWriteBetweenDistantPointsDemotesNoNode(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		h.foundWithInterval(150 * time.Second)
+		h.write(1)
+		undo := h.leaderBesidesController().denyBucket(true)
+		h.awaitStatus("a point is loose", func(s backupstatus.Status) bool { return len(s.WhyLoose) > 0 })
+		h.pause(31 * time.Second) // until the next probe has written
+		undo()
+		h.pause(2 * time.Minute)
+		h.wantNoBucketDemotion()
+	})
+}
+
+func TestALostAccessIsFoundBetweenDistantPoints(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		h.foundWithInterval(150 * time.Second)
+		x := h.leaderBesidesController()
+		h.awaitExactPoint()
+		defer x.denyBucket(false)()
+		h.pause(30 * time.Second)
+		h.awaitCondition(x, condition.NoBucket)
+	})
+}
+
+// A key file is empty for a moment while an operator rewrites it.
+func TestAKeyFileThatIsBrieflyUnreadableDemotesNoNode(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		h.foundReplicated()
+		x := h.nodes[2]
+		x.lacksKeyFile.Store(true)
+		h.pause(3 * time.Second)
+		x.lacksKeyFile.Store(false)
+		h.pause(5 * time.Second)
+		h.wantNoBucketDemotion()
+
+		x.lacksKeyFile.Store(true)
+		h.awaitCondition(x, condition.NoBucket)
 	})
 }
 

@@ -31,6 +31,8 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
+var errDenied = errors.New("injected: this node has no permission")
+
 // simProcess is one run of a node, from its start to its end.
 type simProcess struct {
 	*cluster.Node
@@ -49,6 +51,7 @@ type simNode struct {
 	awaitsRoom     atomic.Bool // its start has ended on a full disk without a reserve
 	// The bucket refuses these requests of the node.
 	isDeniedReads, isDeniedWrites atomic.Bool
+	lacksKeyFile                  atomic.Bool
 	ownBucket                     *bucket.Bucket // replaces the cluster's from the next start on; may be nil
 
 	sim       *simulation
@@ -129,7 +132,12 @@ func (x *simNode) start(kind startKind) {
 	}
 	maps.Copy(n.Config.Settings, s.settings)
 	if s.openBucket != nil {
-		h.OpenBucket = func(string, string) (*bucket.Bucket, error) { return s.openBucket(x), nil }
+		h.OpenBucket = func(string, string) (*bucket.Bucket, error) {
+			if x.lacksKeyFile.Load() {
+				return nil, errDenied
+			}
+			return s.openBucket(x), nil
+		}
 		if own := x.ownBucket; own != nil {
 			h.OpenBucket = func(string, string) (*bucket.Bucket, error) { return new(*own), nil }
 		}
