@@ -289,14 +289,15 @@ func (c *Conn) setReaderThrottled(is bool) {
 // isAbandoned reports whether the client has hung up while the reader waits for responses, or for
 // the end of a throttling. Either wait may be long, for example if a Fetch request has a long
 // maximum wait. A throttled connection is not abandoned while it has unread bytes: a producer with
-// acks=0 may hang up as soon as it has sent its records.
+// acks=0 may hang up as soon as it has sent its records. For the same reason, the connection of such
+// a producer is not abandoned while a request awaits its turn.
 func (c *Conn) isAbandoned() bool {
 	isBlocked, isThrottled := c.readerState()
 	if !isBlocked && !isThrottled || !c.hasHungUp() {
 		return false
 	}
 	if isBlocked {
-		return true
+		return !c.skipsAcks.Load()
 	}
 	// No more bytes arrive from the client. The reader takes bytes from the socket, so the socket
 	// is checked first. If it was empty, and the reader has passed all bytes to the handler

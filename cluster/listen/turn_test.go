@@ -81,3 +81,25 @@ func TestARequestThatAwaitsItsTurnHoldsNothing(t *testing.T) {
 		t.Errorf("%d requests were handled after the end of the connection (%v), want none", len(requests), err)
 	}
 }
+
+// A producer with acks=0 may hang up as soon as it has sent its records, also behind a slow request.
+func TestRecordsWithoutAcksThatAwaitTheirTurnSurviveAHangUp(t *testing.T) {
+	requests := make(chan *Request, 3)
+	l := startListener(t, Options{}, func(r *Request) { requests <- r })
+	c := dial(t, l)
+	write(t, c, heartbeat(0, 1))
+	write(t, c, withKey(heartbeat(1, 1), message.KeyLeaveGroup))
+	write(t, c, heartbeat(2, 1))
+	(<-requests).NoReply()
+	slow := <-requests
+	conn := awaitBlockedReader(t, l)
+	c.Close()
+	awaitHangUp(t, l)
+	isAbandoned := conn.isAbandoned()
+	slow.Reply(&message.HeartbeatResponse{})
+	if isAbandoned {
+		t.Error("the connection is to be closed; want it open until its last request is handled")
+	}
+	wait.Until(t, "the last request is handled", func() bool { return len(requests) > 0 })
+	(<-requests).NoReply()
+}
