@@ -238,6 +238,7 @@ var alertFaults = map[string]alertFault{
 	"KraftgoDutyOverdue":               {`(kraftgo_duty_overdue{duty="retention"}) 0`, "$1 1", "duty retention", nil},
 	"KraftgoMirrorStopped":             {`$`, `kraftgo_mirror_stopped_partitions{mirror="old"} 2` + "\n", "2 partitions of mirror old", nil},
 	"KraftgoBackupFailing":             {`(?m)^(kraftgo_backup_failing) 0`, "$1 1", "no recent exact point", nil},
+	"KraftgoBrokerLacksBucket":         {`(?m)^(kraftgo_broker_condition{broker="2",condition="no-bucket"}) 0`, "$1 1", "broker 2", nil},
 	"KraftgoTieringBehind":             {`(?m)^(kraftgo_tier_refusing_partitions) 0`, "$1 1", "keeps files of tiered topics", nil},
 	"KraftgoMirrorFailing":             {`$`, `kraftgo_mirror_failures{mirror="old"} 1` + "\n", "mirror old", nil},
 	"KraftgoMemoryFillsUp":             {`(?m)^(kraftgo_memory_near_bound\{kind="producers"\}) .*`, "$1 1", "producers", nil},

@@ -108,7 +108,7 @@ func Alerts() []Alert {
 			"'kraftgo node list' shows the version of each broker. Finish the upgrade.",
 		},
 	}
-	return slices.Concat(list, quorumAlerts, healthAlerts, roomAlerts, shareAlerts, certificateAlerts, clockAlerts, speedAlerts, dutyAlerts, mirrorAlerts, []Alert{logOutputAlert, connectionsAlert, memoryAlert, backupAlert, tieringAlert, lagAlert, uncommittedAlert, notReadyAlert})
+	return slices.Concat(list, quorumAlerts, healthAlerts, roomAlerts, shareAlerts, certificateAlerts, clockAlerts, speedAlerts, dutyAlerts, mirrorAlerts, []Alert{logOutputAlert, connectionsAlert, memoryAlert, backupAlert, noBucketAlert, tieringAlert, lagAlert, uncommittedAlert, notReadyAlert})
 }
 
 // alertArgument returns a template for a label as the argument of a suggested command. If a shell or
