@@ -357,6 +357,9 @@ func (l *Log) beginSegmentLocked(active *logSegment, base wire.Offset) (*logSegm
 	// file, a later and smaller append may still go to the active segment.
 	if active != nil {
 		l.sealLocked(active)
+		if base > l.End() { // see followsWideGap
+			l.snapshots.addLocked(snapshot{base, l.mu.producers.encodeSnapshot()})
+		}
 	}
 	l.mu.writer, s.firstBatchMaxTimestamp = w, wire.NoTimestamp
 	l.syncer.noteNewSegmentLocked()

@@ -2,7 +2,10 @@ package storage
 
 import (
 	"math"
+	"path"
+	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -15,6 +18,9 @@ import (
 //	A batch that ends more than maxSegmentSpan past Durable is appended only after a sync.
 //
 // So no record is lost before a batch that ends that far past the last one which recovery has found.
+//
+// Releases up to 0.6 do not keep the invariant. So the segment after the gap gets a snapshot at its
+// base, which they never write there. Without that, only the noted offset proves a sync.
 
 // maxSegmentSpan is how far the end of a segment may lie past its base.
 const maxSegmentSpan = math.MaxInt32
@@ -65,6 +71,9 @@ func sizeInSpan(batches []byte, from wire.Offset) int {
 // followsWideGap reports whether the invariant proves that no record is lost between v.next and a
 // segment.
 func (v *recovery) followsWideGap(s *segment.Segment) (bool, error) {
+	if v.kept.Noted <= s.Base && !slices.Contains(v.names, path.Base(s.Path)+format.SnapshotSuffix) {
+		return false, nil
+	}
 	f, err := s.OpenLog()
 	if err != nil {
 		return false, err

@@ -2,11 +2,15 @@ package storage
 
 import (
 	"bytes"
+	"errors"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/storage/segment"
+	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -106,6 +110,69 @@ func TestAReadWithinAWideGapReturnsTheNextBatch(t *testing.T) {
 		}
 		slice.Release()
 		if got, want := readAll(t, l, from, l.End(), 1<<20), sparseBatches(source, offsets[3:]); !slices.Equal(got, want) {
+			t.Errorf("a read from offset %d has returned %d bytes, want the %d of the last batch", from, len(got), len(want))
+		}
+	}
+}
+
+// Releases up to 0.6 began a segment after a wide gap without a sync, so a power loss could keep that
+// segment and cost the end of the one before it.
+func TestRecoveryTrustsAWideGapOnlyWithProof(t *testing.T) {
+	source := &logcopy.Description{Epochs: []wire.EpochStart{{Epoch: 1, Start: 0}}}
+	const afterGap = 1 << 33
+	all := sparseBatches(source, []wire.Offset{0, 1, 2, afterGap})
+	size := len(all) / 4
+	olderRelease := func(beforeGap []byte) func(vfs.FS, *testKeeper) {
+		return func(fs vfs.FS, k *testKeeper) {
+			l, _ := testLog(t, fs, k, Options{})
+			mustReceive(t, l, beforeGap, source)
+			if err := errors.Join(l.Sync(), vfs.WriteFile(fs, segment.Path(l.config.Dir, afterGap)+segment.LogSuffix, all[3*size:])); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	thisRelease := func(fs vfs.FS, k *testKeeper) {
+		l, _ := testLog(t, fs, k, Options{})
+		mustReceive(t, l, all, source)
+		if err := l.Sync(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, test := range map[string]struct {
+		write func(vfs.FS, *testKeeper)
+		noted wire.Offset
+		want  []byte
+	}{
+		"torn by an older release":              {olderRelease(all[:2*size]), 2, all[:2*size]},
+		"synced by an older release":            {olderRelease(all[:3*size]), afterGap + 1, all},
+		"synced, and the note of that was lost": {thisRelease, 0, all},
+	} {
+		fs, k := testFS(t), &testKeeper{}
+		test.write(fs, k)
+		k.kept.Noted = test.noted
+		l, _ := testLog(t, fs.Copy(), k, Options{})
+		if got := readAll(t, l, 0, l.End(), 1<<20); !bytes.Equal(got, test.want) {
+			t.Errorf("%s: recovery has left %d batches up to offset %d, want %d", name, len(got)/size, l.End(), len(test.want)/size)
+		}
+	}
+}
+
+// Kafka can end a segment with the last offset that its indexes can hold. That must not stand for the later ones.
+func TestAReadAfterTheWidestSegmentRepeatsNoBatch(t *testing.T) {
+	source := &logcopy.Description{Epochs: []wire.EpochStart{{Epoch: 1, Start: 0}}}
+	const afterGap = 1 << 33
+	fs, k := testFS(t), &testKeeper{}
+	dir, want := testConfig(fs, k).Dir, sparseBatches(source, []wire.Offset{afterGap})
+	if err := errors.Join(
+		fs.Mkdir(dir),
+		vfs.WriteFile(fs, segment.Path(dir, 0)+segment.LogSuffix, sparseBatches(source, []wire.Offset{0, math.MaxInt32})),
+	); err != nil {
+		t.Fatal(err)
+	}
+	l, _ := testLog(t, fs, k, Options{})
+	mustReceive(t, l, want, source)
+	for _, from := range []wire.Offset{1 << 31, 1 << 32} {
+		if got := readAll(t, l, from, l.End(), 1<<20); !slices.Equal(got, want) {
 			t.Errorf("a read from offset %d has returned %d bytes, want the %d of the last batch", from, len(got), len(want))
 		}
 	}

@@ -1,9 +1,10 @@
 package segment
 
 import (
+	"math"
+
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
-	"math"
 )
 
 // Range is a range of whole batches in the .log file of a segment.
