@@ -139,6 +139,8 @@ func (r *StoredMetadata) readLog(dir string, into *feed.LocalCopy, snapshot wire
 		return applyErr
 	case scan.fileDamage != nil:
 		r.Damage = errors.Join(r.Damage, fmt.Errorf("%s may lack changes from index %d on: %w", logFileName, next, scan.fileDamage))
+	case scan.last < next && scan.lastDamaged > uint64(snapshot): // only the fetched commands have that entry, and raft cannot use them
+		r.Damage = errors.Join(r.Damage, fmt.Errorf("no change is lost, but %s is damaged: %w", logFileName, scan.entryDamage))
 	case scan.last < next: // the state has all entries
 	case scan.lastDamaged >= next:
 		r.Damage = errors.Join(r.Damage, fmt.Errorf("the changes at the indexes %d to %d of %s are lost: %w", next, scan.last, logFileName, scan.entryDamage))

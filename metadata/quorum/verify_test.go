@@ -98,6 +98,25 @@ func TestADamagedFileStopsOnlyANodeThatNeedsIt(t *testing.T) {
 	}
 }
 
+// raft refuses a damaged entry even if the node has also fetched its command. A recovery must know of that.
+func TestARecoveryReportsDamageThatLosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		q := startSoleVoter(t, Options{Dir: dir, Bootstrap: true}, nil)
+		propose(t, q, retentionCommand(1110))
+		empty := feed.NewLocalCopy(feed.Options{})
+		defer empty.Close()
+		fetched, _, err := feed.OpenStore(dir, empty)
+		must(t, err)
+		must(t, fetched.WriteSnapshot(q.opts.Metadata), fetched.Close(), q.Close())
+		flipIn(t, filepath.Join(dir, logFileName), "1110")
+		stored, err := ReadStoredMetadata(dir)
+		if err != nil || stored.Damage == nil || stored.State.Image().Config(allBrokers)["log.retention.ms"] != "1110" {
+			t.Errorf("a recovery finds %+v (%v), want the damage, and the retention 1110", stored, err)
+		}
+	})
+}
+
 // A leader reads old entries for a new member. It must stop rather than send a damaged one, which the
 // member would store with a valid checksum.
 func TestALeaderSendsNoDamagedEntry(t *testing.T) {
