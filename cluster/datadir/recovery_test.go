@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -51,6 +52,37 @@ func TestARecoveryBeginsANewHistory(t *testing.T) {
 		t.Errorf("setAside is %t after a start in the new history (%v), want false", d.SetAside, err)
 	}
 	wantError(t, d.CheckHistory(firstMetadata(t)), "was cut short", "--data "+path)
+}
+
+// The only voter does not start with damaged metadata, so a recovery is its way to go on.
+func TestTheOnlyVoterIsRecoveredIfItIsDamaged(t *testing.T) {
+	for _, hasQuorum := range []bool{false, true} {
+		path := newMember(t, &metadata.RegisterBroker{Broker: 2, Directory: wire.UUID{2}, Internal: "two"})
+		name := filepath.Join(path, metadataName, "raft.db")
+		b, err := os.ReadFile(name)
+		if err == nil {
+			err = os.WriteFile(name, bytes.ReplaceAll(b, []byte("CurrentTerm"), []byte("CurrentTerl")), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := OpenRecovery(path, func(_ context.Context, _ *Dir, _ [][]byte, address string, _ wire.UUID) Finding {
+			if hasQuorum && address == "two" {
+				return Finding{State: PeerHasQuorum, Identified: true}
+			}
+			return Finding{}
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		report, err := r.Report(t.Context())
+		if hasQuorum {
+			wantError(t, err, ErrQuorumLives.Error(), "'Corrupt metadata'")
+		} else if err != nil || report.Damage == nil {
+			t.Errorf("report %+v, %v; want the damage, and no error", report, err)
+		}
+	}
 }
 
 // firstMetadata returns metadata of the first history of a cluster.

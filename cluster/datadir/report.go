@@ -139,7 +139,11 @@ func (r *Recovery) Report(ctx context.Context) (RecoveryReport, error) {
 			return out, fmt.Errorf("%w: data directory %s is a copy: broker %d runs from the directory that it was copied from, and listens at %s. Remove the copy", ErrQuorumLives, r.dir.Path, p.Broker, p.Address)
 		}
 	}
-	return out, out.checkLost(r.dir.Path, r.dir.ID, m.HistoryID())
+	err := out.checkLost(r.dir.Path, r.dir.ID, m.HistoryID())
+	if err != nil && out.Damage != nil {
+		err = fmt.Errorf("%w. If it stops because its metadata is damaged, see 'Corrupt metadata' in 'kraftgo manual repair'", err)
+	}
+	return out, err
 }
 
 // callUnknownVoters calls the voters that the other nodes know and this node does not know. There
@@ -222,6 +226,8 @@ func (o *RecoveryReport) checkLost(dir string, id wire.UUID, ours metadata.Histo
 		}
 	}
 	switch {
+	case o.Voter && voters == 1 && o.Damage != nil: // it may be unable to start, and no other node can replace it
+		return nil
 	case o.Voter && voters == 1:
 		return fmt.Errorf("%w: this node is its only voter, and needs no other. Start it as it is: kraftgo start --data %s", ErrQuorumLives, escape.Word(dir))
 	case voters > 0 && live > voters/2:
