@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -137,8 +138,8 @@ type handler struct {
 	serve      func(b *Broker, r *listen.Request, m message.Request)
 	// hasLongResponse is set if a short request can have a response of megabytes in memory.
 	hasLongResponse bool
-	// mayOverlap lets a request begin while earlier ones of its connection and key await their responses.
-	mayOverlap bool
+	// overlaps has the keys of the previous request of a connection that a request does not wait for.
+	overlaps []wire.APIKey
 
 	needs []need // the permissions that the handler checks, each for all of its requests or for some
 	// clusterOperation is the operation on the cluster that every request needs. Handle refuses a
@@ -294,17 +295,17 @@ func longResponse(h *handler) *handler {
 	return h
 }
 
-// overlapping marks a handler whose requests do not wait for earlier ones with the same key. Such
+// overlapping marks a handler whose requests do not wait for earlier ones with these keys. Such
 // requests must take effect in their order, and a response must not show an older state than the one
 // before it. A comment at the handler says why that holds, and what the overlap gains.
-func overlapping(h *handler) *handler {
-	h.mayOverlap = true
+func overlapping(h *handler, keys ...wire.APIKey) *handler {
+	h.overlaps = keys
 	return h
 }
 
 // MayOverlap is the value for [listen.Options.MayOverlap].
-func MayOverlap(key wire.APIKey) bool {
-	return key >= 0 && int(key) < len(handlerByKey) && handlerByKey[key] != nil && handlerByKey[key].mayOverlap
+func MayOverlap(previous, key wire.APIKey) bool {
+	return key >= 0 && int(key) < len(handlerByKey) && handlerByKey[key] != nil && slices.Contains(handlerByKey[key].overlaps, previous)
 }
 
 // servedByController marks a handler whose requests the controller serves.

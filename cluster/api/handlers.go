@@ -1,17 +1,22 @@
 package api
 
-import "github.com/kraftgo/kraftgo/cluster/auth"
+import (
+	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/wire/message"
+)
 
 // handlers has the handler of every key that is served, with the permissions that the handler
 // checks.
 var handlers = []*handler{
 	// Pipelined batches share a sync. The handler appends before it returns, and a response shows the log at that time.
-	needs(overlapping(produceHandler), need{auth.Write, auth.Topic}, need{auth.Write, auth.TransactionalID}),
+	needs(overlapping(produceHandler, message.KeyProduce), need{auth.Write, auth.Topic}, need{auth.Write, auth.TransactionalID}),
 	needs(fetchHandler, need{auth.Read, auth.Topic}),
 	needs(listOffsetsHandler, need{auth.Describe, auth.Topic}),
 	needs(longResponse(metadataHandler), need{auth.Describe, auth.Topic}, need{auth.Create, auth.Topic}, need{auth.Create, auth.Cluster}, need{auth.Describe, auth.Cluster}),
 	// Asynchronous commits share a batch. The handler puts them into the shard's inbox in order, and responses have only codes.
-	needs(overlapping(offsetCommitHandler), need{auth.Read, auth.Group}, need{auth.Read, auth.Topic}),
+	// librdkafka's cooperative consumer also commits behind its waiting JoinGroup. After the rebalance, that commit would fail,
+	// and older versions then drop their partitions. The result is what Kafka gives for a commit on another connection.
+	needs(overlapping(offsetCommitHandler, message.KeyOffsetCommit, message.KeyJoinGroup), need{auth.Read, auth.Group}, need{auth.Read, auth.Topic}),
 	needs(longResponse(offsetFetchHandler), need{auth.Describe, auth.Group}, need{auth.Describe, auth.Topic}),
 	needs(findCoordinatorHandler, need{auth.Describe, auth.Group}, need{auth.Describe, auth.TransactionalID}, need{auth.ClusterAction, auth.Cluster}),
 	needs(joinGroupHandler, need{auth.Read, auth.Group}),

@@ -8,11 +8,22 @@ import (
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
-// The rates of pipelining producers and of asynchronous commits depend on the overlap. Any further key needs
-// a case in TestPipelinedRequestsTakeEffectInOrder.
+// The rates of pipelining producers and of asynchronous commits depend on the overlap. Any further pair needs
+// a test in cluster/e2e/requests/pipelined_test.go.
 func TestOnlyProduceAndCommitsOverlap(t *testing.T) {
-	got := slices.DeleteFunc(append(Keys(), -1, 1000), func(key wire.APIKey) bool { return !MayOverlap(key) })
-	if want := []wire.APIKey{message.KeyProduce, message.KeyOffsetCommit}; !slices.Equal(got, want) {
-		t.Errorf("the keys %v overlap, want %v", got, want)
+	var got [][2]wire.APIKey
+	keys := append(Keys(), -1, 1000)
+	for _, previous := range keys {
+		for _, key := range keys {
+			if MayOverlap(previous, key) {
+				got = append(got, [2]wire.APIKey{previous, key})
+			}
+		}
+	}
+	want := [][2]wire.APIKey{
+		{message.KeyProduce, message.KeyProduce}, {message.KeyOffsetCommit, message.KeyOffsetCommit}, {message.KeyJoinGroup, message.KeyOffsetCommit},
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the pairs %v overlap, want %v", got, want)
 	}
 }

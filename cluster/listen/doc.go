@@ -5,7 +5,7 @@
 //	socket <- writer <- queue of requests <-------------- responses, in the order of the requests
 //
 // As in Kafka, a request is handled only when all earlier ones of its connection are answered. The
-// exception is a run of requests with one key that [Options.MayOverlap] allows, such as Produce.
+// exception is a run of requests that [Options.MayOverlap] allows, such as one of Produce requests.
 //
 // Goroutines of four kinds may write responses, one at a time. The reader writes what was answered
 // while it was in Handle. A goroutine that calls Reply later (for example the one that moved a high

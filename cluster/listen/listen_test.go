@@ -46,7 +46,7 @@ func startListener(t *testing.T, o Options, h func(*Request)) *Listener {
 func serve(t *testing.T, n net.Listener, o Options, h func(*Request)) *Listener {
 	t.Helper()
 	if o.MayOverlap == nil {
-		o.MayOverlap = func(wire.APIKey) bool { return true }
+		o.MayOverlap = func(previous, key wire.APIKey) bool { return previous == key }
 	}
 	l := Serve(n, handlerFunc(h), o)
 	t.Cleanup(func() {

@@ -30,9 +30,9 @@ type Options struct {
 	Log         *slog.Logger // [discard]
 	ProduceKey  wire.APIKey  // the key that MaxProduceFrame applies to [0]
 	SmallFrame  int          // Produce requests up to this size take nothing from Budget [16 KiB]
-	// MayOverlap reports whether a request may be handled while earlier ones with the same key await
-	// their responses [never].
-	MayOverlap func(wire.APIKey) bool
+	// MayOverlap reports whether a request may be handled while the previous one, and all that this
+	// one overlaps, await their responses [never].
+	MayOverlap func(previous, key wire.APIKey) bool
 	// ObserveConnection is called with the number of open connections when it has changed.
 	ObserveConnection func(open int)
 	// Observer is notified of requests and responses [none].
@@ -68,7 +68,7 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.SmallFrame, 16<<10)
 	setDefault(&o.SetupTimeout, 30*time.Second)
 	if o.MayOverlap == nil {
-		o.MayOverlap = func(wire.APIKey) bool { return false }
+		o.MayOverlap = func(_, _ wire.APIKey) bool { return false }
 	}
 	if o.Budget == nil {
 		o.Budget = NewBudget(64 << 20)

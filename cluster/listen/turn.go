@@ -16,8 +16,7 @@ const noKey wire.APIKey = -1
 // The reader waits before it reads the body. So a waiting request holds no memory of the budget, and
 // has no effect if the connection ends meanwhile.
 func (c *Conn) awaitTurn(key wire.APIKey) error {
-	// The previous request has waited for all earlier ones with other keys.
-	mayOverlap := key == c.previousKey && key != noKey && c.listener.opts.MayOverlap(key)
+	mayOverlap := c.previousKey != noKey && key != noKey && c.listener.opts.MayOverlap(c.previousKey, key)
 	c.previousKey = key
 	if mayOverlap {
 		return nil

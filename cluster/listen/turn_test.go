@@ -28,13 +28,13 @@ func awaitBlockedReader(t *testing.T, l *Listener) *Conn {
 	return c
 }
 
-// Only requests with the same key overlap, and only if the options allow that for the key.
+// Requests overlap only where the options allow it.
 func TestARequestAwaitsItsTurn(t *testing.T) {
-	const overlapping, other = message.KeyHeartbeat, message.KeyLeaveGroup
-	runs := [][]wire.APIKey{{other}, {other}, {overlapping, overlapping, overlapping}, {other}, {overlapping}, {other}}
+	const overlapping, overlapped, other = message.KeyHeartbeat, message.KeyJoinGroup, message.KeyLeaveGroup
+	runs := [][]wire.APIKey{{other}, {other}, {overlapping, overlapping, overlapping}, {other}, {overlapping}, {overlapped, overlapping}, {other}}
 	keys := slices.Concat(runs...)
 	requests := make(chan *Request, len(keys))
-	l := startListener(t, Options{MayOverlap: func(key wire.APIKey) bool { return key == overlapping }}, func(r *Request) { requests <- r })
+	l := startListener(t, Options{MayOverlap: func(previous, key wire.APIKey) bool { return key == overlapping && previous != other }}, func(r *Request) { requests <- r })
 	c := dial(t, l)
 	for i, key := range keys {
 		write(t, c, withKey(heartbeat(int32(i), 1), key))

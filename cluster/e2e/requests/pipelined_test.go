@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -134,5 +135,55 @@ func TestPipelinedRequestsTakeEffectInOrder(t *testing.T) {
 			c.Produce(topic, 1, 1)
 			test(t, c, topic)
 		})
+	}
+}
+
+// Kafka evaluates such a commit after the rebalance, and refuses its generation.
+func TestACommitDoesNotWaitForTheRebalanceThatItsMemberHasJoined(t *testing.T) {
+	t.Parallel()
+	const joinVersion, syncVersion = 3, 1 // from version 4, a new member would have to join twice
+	n := kraftgotest.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
+	nodetest.CreateTopic(t, n, "t", 1, nil)
+	admin := kadm.NewClient(nodetest.Client(t, n))
+	committed := func() int64 {
+		offsets, err := admin.FetchOffsets(nodetest.Context(t), "g")
+		if err != nil {
+			t.Fatal(err)
+		}
+		o, _ := offsets.Lookup("t", 0)
+		return o.At
+	}
+	committed() // waits for the coordinator
+	join := func(member string) *message.JoinGroupRequest {
+		return &message.JoinGroupRequest{
+			GroupID: "g", MemberID: member, SessionTimeoutMs: 300_000, RebalanceTimeoutMs: 300_000,
+			ProtocolType: "test", Protocols: []message.JoinGroupRequestProtocol{{Name: "p"}},
+		}
+	}
+	first, second := nodetest.DialRaw(t, n), nodetest.DialRaw(t, n)
+	var leader, follower message.JoinGroupResponse
+	first.RoundTrip(joinVersion, join(""), &leader)
+	second.Send(joinVersion, join(""))
+	wait.Until(t, "the group has both members", func() bool {
+		groups, err := admin.DescribeGroups(nodetest.Context(t), "g")
+		return err == nil && len(groups["g"].Members) == 2
+	})
+	first.RoundTrip(joinVersion, join(leader.MemberID), &leader)
+	second.Read(joinVersion, &follower)
+	first.RoundTrip(syncVersion, &message.SyncGroupRequest{GroupID: "g", GenerationID: leader.GenerationID, MemberID: leader.MemberID}, &message.SyncGroupResponse{})
+
+	first.Send(joinVersion, join(leader.MemberID)) // the leader's join begins a rebalance, which waits for the follower
+	first.Send(commitVersion, &message.OffsetCommitRequest{
+		GroupID: "g", GenerationIDOrMemberEpoch: leader.GenerationID, MemberID: leader.MemberID, Topics: []message.OffsetCommitRequestTopic{
+			{Name: "t", Partitions: []message.OffsetCommitRequestPartition{{CommittedOffset: 7, CommittedLeaderEpoch: wire.NoLeaderEpoch}}},
+		},
+	})
+	wait.Until(t, "the offset is committed", func() bool { return committed() == 7 })
+	second.RoundTrip(joinVersion, join(follower.MemberID), &follower)
+	first.Read(joinVersion, &leader)
+	var a message.OffsetCommitResponse
+	first.Read(commitVersion, &a)
+	if code := a.Topics[0].Partitions[0].ErrorCode; code != wire.ErrNone || leader.ErrorCode != wire.ErrNone {
+		t.Errorf("the join ends with %v, and the commit with %v; want no errors", leader.ErrorCode, code)
 	}
 }
