@@ -81,14 +81,24 @@ func ReadAuthority(certificate, key []byte) (*Authority, error) {
 	}
 	// No client would accept what a corrupt authority issues. Only our own are known to have signed themselves.
 	leaf := pair.Leaf
-	isOurs := strings.HasPrefix(leaf.Subject.CommonName, authorityName) || strings.HasPrefix(leaf.Issuer.CommonName, authorityName)
-	if isOurs && leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) != nil {
+	if isOwnAuthority(leaf) && leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) != nil {
 		return nil, errors.New("its certificate is corrupt: it does not match its own signature")
 	}
 	if fault := validityFault(pair.Leaf, time.Now()); fault != "" {
 		return nil, errors.New("its certificate " + fault)
 	}
 	return &Authority{*pair}, nil
+}
+
+// isOwnAuthority reports whether NewAuthority has made a certificate, even if one of its names is corrupt.
+// An operator's intermediate CA may have the same name, but then names the key that has signed it.
+func isOwnAuthority(c *x509.Certificate) bool {
+	isOwnName := func(name pkix.Name) bool {
+		date, hasPrefix := strings.CutPrefix(name.CommonName, authorityName)
+		_, err := time.Parse(time.DateOnly, date)
+		return hasPrefix && err == nil
+	}
+	return len(c.AuthorityKeyId) == 0 && (isOwnName(c.Subject) || isOwnName(c.Issuer))
 }
 
 // CertificatePEM returns the authority's certificate, which every node and client must trust.
