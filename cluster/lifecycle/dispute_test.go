@@ -23,7 +23,7 @@ func hashOfLetter(t *testing.T, letter rune) metadata.Hash {
 // In a poll, each letter is a voter's state, a capital one that of the controller, and ? a silent voter.
 // This broker has the state a. The last poll repeats.
 func TestAMajorityOfTheVotersSettlesADifference(t *testing.T) {
-	const goesOn, isErased, isKept = "", "join it anew with an empty directory", "Keep the directories of all nodes"
+	const goesOn, isErased, isKept = "", "replace or recover this node: see 'Corrupt metadata'", "Keep the directories of all nodes"
 	for name, test := range map[string]struct {
 		polls   []string
 		want    string

@@ -89,7 +89,7 @@ func TestANodeWithOtherMetadataStops(t *testing.T) {
 	if err == nil {
 		err = <-b.Failed()
 	}
-	for _, want := range []string{"is not that of the controller", "it has hash", "join it anew with an empty directory"} {
+	for _, want := range []string{"is not that of the controller", "it has hash", "replace or recover this node"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("got error %q, want one with %q", err, want)
 		}
