@@ -110,8 +110,8 @@ func withHostNames(t *testing.T, nodes []*process) []string {
 func copyWithKgo(t *testing.T, to clientConfig, committed func(string)) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(readText(t, to.authority)))
-	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(to.address), kgo.ConsumeTopics("in"), kgo.ConsumerGroup("kgo"), kgo.TransactionalID("kgo"),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond), kgo.SASL(scram.Auth{User: to.user, Pass: to.password}.AsSha512Mechanism()),
+	options := []kgo.Opt{kgo.SeedBrokers(to.address), kgo.ConsumeTopics("in"), kgo.ConsumerGroup("kgo"), kgo.TransactionalID("kgo"),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100 * time.Millisecond), kgo.SASL(scram.Auth{User: to.user, Pass: to.password}.AsSha512Mechanism()),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
 			name, number, _ := net.SplitHostPort(address)
 			conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: roots, ServerName: name}}).DialContext(ctx, "tcp", "127.0.0.1:"+number)
@@ -119,32 +119,49 @@ func copyWithKgo(t *testing.T, to clientConfig, committed func(string)) {
 				return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errors.New(err.Error())}
 			}
 			return conn, err
-		}))
-	if err != nil {
-		t.Fatal(err)
-	}
+		})}
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() {
-		defer s.Close()
-		for ctx := t.Context(); ctx.Err() == nil; {
-			records := s.PollFetches(ctx).Records()
-			err, isCommitted := s.Begin(), false
-			for _, r := range records {
-				s.Produce(ctx, &kgo.Record{Topic: "kgo", Partition: r.Partition, Value: r.Value}, nil)
+		// franz-go gives a request up if two lookups of its coordinator in a row go to the dead broker. It does so
+		// with any cluster, and the application must start again. A stale coordinator gives no error of a dial.
+		for starts := 1; ; starts++ {
+			err := runKgoCopier(t.Context(), options, committed)
+			if t.Context().Err() != nil {
+				return
 			}
-			if err == nil {
-				isCommitted, err = s.End(ctx, kgo.TryCommit)
-			}
-			if err != nil && ctx.Err() == nil {
+			if failed, ok := errors.AsType[*net.OpError](err); !ok || failed.Op != "dial" || starts > 1 {
 				t.Errorf("franz-go: %v", err)
 				return
 			}
-			for i := 0; isCommitted && i < len(records); i++ {
-				committed(string(records[i].Value))
-			}
 		}
 	})
+}
+
+// runKgoCopier copies records until ctx ends or a transaction fails.
+func runKgoCopier(ctx context.Context, options []kgo.Opt, committed func(string)) error {
+	s, err := kgo.NewGroupTransactSession(options...)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	for ctx.Err() == nil {
+		records := s.PollFetches(ctx).Records()
+		if err := s.Begin(); err != nil {
+			return err
+		}
+		for _, r := range records {
+			s.Produce(ctx, &kgo.Record{Topic: "kgo", Partition: r.Partition, Value: r.Value}, nil)
+		}
+		isCommitted, err := s.End(ctx, kgo.TryCommit)
+		if err != nil {
+			return err
+		}
+		for i := 0; isCommitted && i < len(records); i++ {
+			committed(string(records[i].Value))
+		}
+	}
+	return ctx.Err()
 }
 
 // Clients that reach the cluster only through one port copy a topic in a group, with transactions. A
