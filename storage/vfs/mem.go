@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -436,6 +437,9 @@ type memFile struct{ n *memNode }
 func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	f.n.mu.RLock()
 	defer f.n.mu.RUnlock()
+	if off < 0 { // from a damaged index
+		return 0, syscall.EINVAL
+	}
 	if off >= int64(len(f.n.mu.data)) {
 		return 0, io.EOF
 	}
