@@ -177,7 +177,11 @@ func TestRecordsDeletedWhileTheCopyIsBehindStopThePartition(t *testing.T) {
 			if how == "trimmed" {
 				source.write("t", "c=1")
 				source.trim("t", 2)
-				proxy.edit.Store(nil)
+				proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) {
+					if a.LogStartOffset < 2 { // a response from before the trim may still be on its way
+						a.RecordBatches = []byte{}
+					}
+				})
 			} else {
 				proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) {
 					for a.LogStartOffset = 2; len(a.RecordBatches) > 0 && batch.Header(a.RecordBatches).BaseOffset() < 2; {
