@@ -21,7 +21,7 @@ func (p *opener) checkStartLocked() error {
 		return nil
 	case p.tier != nil, p.kept.Tier.IsSet: // the tier has its own checks
 		return nil
-	case p.kept.MayHaveStaleStart, p.mayBeginWithGapLocked():
+	case p.kept.MayHaveStaleStart:
 		return ignoreFull(l.saveStartLocked(l.Start()))
 	}
 	reason := fmt.Sprintf("%s: the log began at offset %d, and its files begin at %d", lostStartReason, stored, l.Start())
@@ -30,10 +30,14 @@ func (p *opener) checkStartLocked() error {
 	return l.suspect.markSuspectLocked(reason)
 }
 
-// mayBeginWithGapLocked reports whether the log may be a compacted copy whose first batches were too far
-// from its start for one segment. Its first file is then named after the first batch.
-func (p *opener) mayBeginWithGapLocked() bool {
+// beginsWithGapLocked reports whether the log counts as a compacted copy whose first batches were too far
+// from its start for one segment. Its first file is then named after the first batch. The log keeps its
+// stored start, or a consumer whose offset is in the gap would be out of range.
+func (p *opener) beginsWithGapLocked() bool {
 	l := p.log
+	if !l.config.Listed || p.kept.MayHaveStaleStart || p.tier != nil || p.kept.Tier.IsSet {
+		return false // the stored start may not be that of these files
+	}
 	segments := l.currentSegments()
 	isCompacted := l.mu.options.Compaction != nil || l.CleanedTo() > l.mu.savedStart
 	return isCompacted && len(segments) > 0 && segments[0].End()-l.mu.savedStart > math.MaxInt32

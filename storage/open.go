@@ -142,6 +142,10 @@ func (p *opener) openLocked() error {
 	if err != nil {
 		return err
 	}
+	if p.beginsWithGapLocked() {
+		start = kept.LogStart
+		l.start.Store(int64(start))
+	}
 	if start > l.End() {
 		return l.removeAllRecordsLocked(start, p.names)
 	}

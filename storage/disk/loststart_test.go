@@ -69,4 +69,9 @@ func TestAWideGapAtTheStartOfACompactedCopyIsNoLoss(t *testing.T) {
 	if why := report.Replicas[firstReplica.Key()].Suspect; why != "" {
 		t.Errorf("the log is suspect: %s", why)
 	}
+	slice, code, err := d.Log(firstReplica.Key()).Read(5, 1<<20, 4<<30, true)
+	defer slice.Release()
+	if code != wire.ErrNone || err != nil || slice.Len() != len(first) {
+		t.Errorf("a read within the gap gets %d bytes, %v and %v; want the batch after it", slice.Len(), code, err)
+	}
 }
