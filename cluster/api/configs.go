@@ -298,7 +298,7 @@ func describedConfig(k *config.Key, values []control.Value, readOnly, synonyms, 
 		ConfigSource: int8(values[0].Source), IsSensitive: k.Sensitive(), ConfigType: int8(k.Type),
 	}
 	if docs {
-		c.Documentation = textOrNil(k.Doc)
+		c.Documentation = textOrNil(k.Documentation())
 	}
 	if synonyms {
 		for _, v := range values {

@@ -91,6 +91,16 @@ const (
 	NotBuiltSecurity                // as NotBuilt, but the feature would protect the cluster; such a setting must never become Ignored, or operators would believe that they are protected
 )
 
+// Origin is the program that has introduced a setting. The zero value is an empty cell, which fails a test.
+type Origin uint8
+
+// The origins.
+const (
+	Kafka     Origin = iota + 1 // Apache Kafka
+	Confluent                   // Confluent's server
+	Kraftgo
+)
+
 // Key is the description of one setting, like a ConfigKey of Kafka's ConfigDef. It never changes.
 type Key struct {
 	Name        string
@@ -117,7 +127,8 @@ type Key struct {
 	Support  Support
 	Reason   string // why Support is not InForce; else ""
 	Internal bool   // DescribeConfigs returns the setting only if it has been set, as in Kafka
-	Doc      string // what the setting does
+	Origin   Origin
+	Doc      string // what the setting does; users get [Key.Documentation]
 }
 
 // Synonym is a broker setting that gives the default of a topic setting. Its value times Multiply
@@ -128,8 +139,19 @@ type Synonym struct {
 	Multiply int64
 }
 
-// IsOwn reports whether kraftgo has the setting and Kafka does not. The end of its Doc says so.
-func (k *Key) IsOwn() bool { return strings.HasSuffix(k.Doc, "(kraftgo's own)") }
+// IsOwn reports whether only kraftgo has the setting.
+func (k *Key) IsOwn() bool { return k.Origin == Kraftgo }
+
+// OwnMark tells users that only kraftgo has a setting.
+const OwnMark = "(kraftgo's own)"
+
+// Documentation returns what the setting does, and whether only kraftgo has it.
+func (k *Key) Documentation() string {
+	if k.IsOwn() {
+		return k.Doc + " " + OwnMark
+	}
+	return k.Doc
+}
 
 // Sensitive reports whether the value is secret and must never be shown.
 func (k *Key) Sensitive() bool { return k.Type == Password }

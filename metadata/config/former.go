@@ -24,6 +24,7 @@ func formerKeys() []Key {
 	for i := range keys {
 		k := &keys[i]
 		k.Support, k.Internal, k.NullDefault, k.Doc = Ignored, true, true, "A setting of Kafka."
+		k.Origin = Kafka
 		if k.Scope == Broker {
 			k.Dynamic = ClusterWide
 		}

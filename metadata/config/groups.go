@@ -7,20 +7,20 @@ import (
 
 // consumerGroupSettings are the broker settings for consumer groups (KIP-848).
 var consumerGroupSettings = []Key{
-	{Name: "group.consumer.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt, Doc: "After how long without a heartbeat a member of a consumer group is removed, in milliseconds."},
-	{Name: "group.consumer.min.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt, Doc: "The lowest consumer.session.timeout.ms that can be set on a group."},
-	{Name: "group.consumer.max.session.timeout.ms", Type: Int, Default: "60000", Min: 1, Max: maxInt, Doc: "The highest consumer.session.timeout.ms that can be set on a group."},
-	{Name: "group.consumer.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt, Doc: "The time between two heartbeats of a member, in milliseconds. Unless it is set, the broker chooses a shorter one."},
-	{Name: "group.consumer.min.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt, Doc: "The lowest consumer.heartbeat.interval.ms that can be set on a group."},
-	{Name: "group.consumer.max.heartbeat.interval.ms", Type: Int, Default: "15000", Min: 1, Max: maxInt, Doc: "The highest consumer.heartbeat.interval.ms that can be set on a group."},
-	{Name: "group.consumer.assignment.interval.ms", Type: Int, Default: "1000", Min: 0, Max: maxInt, Dynamic: ClusterWide, Doc: "The least time between two assignments of a group, in milliseconds. Unless it is set, there is no delay."},
-	{Name: "group.consumer.min.assignment.interval.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Doc: "The lowest consumer.assignment.interval.ms that can be set on a group."},
-	{Name: "group.consumer.max.assignment.interval.ms", Type: Int, Default: "15000", Min: 0, Max: maxInt, Doc: "The highest consumer.assignment.interval.ms that can be set on a group."},
-	{Name: "group.consumer.max.size", Type: Int, Default: "2147483647", Min: 1, Max: maxInt, Doc: "The maximum number of members of a consumer group."},
-	{Name: "group.consumer.assignors", Type: List, Default: "uniform,range", Doc: "The assignors that members can ask for, of uniform and range. The first is the default."},
-	{Name: "group.consumer.migration.policy", Type: String, Default: "bidirectional", Doc: "In which direction a group with members can change its protocol: bidirectional, upgrade, downgrade or disabled."},
-	{Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", Min: 10000, Max: maxInt, Internal: true, Doc: "How often regular expressions are matched again although no topic or ACL has changed, in milliseconds."},
-	{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic,consumer,streams", OneOf: []string{"consumer", "classic", "share", "streams"}, Doc: "Without consumer or streams, this broker refuses that value of group.protocol. The other elements have no effect."},
+	{Name: "group.consumer.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt, Origin: Kafka, Doc: "After how long without a heartbeat a member of a consumer group is removed, in milliseconds."},
+	{Name: "group.consumer.min.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt, Origin: Kafka, Doc: "The lowest consumer.session.timeout.ms that can be set on a group."},
+	{Name: "group.consumer.max.session.timeout.ms", Type: Int, Default: "60000", Min: 1, Max: maxInt, Origin: Kafka, Doc: "The highest consumer.session.timeout.ms that can be set on a group."},
+	{Name: "group.consumer.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt, Origin: Kafka, Doc: "The time between two heartbeats of a member, in milliseconds. Unless it is set, the broker chooses a shorter one."},
+	{Name: "group.consumer.min.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: maxInt, Origin: Kafka, Doc: "The lowest consumer.heartbeat.interval.ms that can be set on a group."},
+	{Name: "group.consumer.max.heartbeat.interval.ms", Type: Int, Default: "15000", Min: 1, Max: maxInt, Origin: Kafka, Doc: "The highest consumer.heartbeat.interval.ms that can be set on a group."},
+	{Name: "group.consumer.assignment.interval.ms", Type: Int, Default: "1000", Min: 0, Max: maxInt, Dynamic: ClusterWide, Origin: Kafka, Doc: "The least time between two assignments of a group, in milliseconds. Unless it is set, there is no delay."},
+	{Name: "group.consumer.min.assignment.interval.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Origin: Kafka, Doc: "The lowest consumer.assignment.interval.ms that can be set on a group."},
+	{Name: "group.consumer.max.assignment.interval.ms", Type: Int, Default: "15000", Min: 0, Max: maxInt, Origin: Kafka, Doc: "The highest consumer.assignment.interval.ms that can be set on a group."},
+	{Name: "group.consumer.max.size", Type: Int, Default: "2147483647", Min: 1, Max: maxInt, Origin: Kafka, Doc: "The maximum number of members of a consumer group."},
+	{Name: "group.consumer.assignors", Type: List, Default: "uniform,range", Origin: Kafka, Doc: "The assignors that members can ask for, of uniform and range. The first is the default."},
+	{Name: "group.consumer.migration.policy", Type: String, Default: "bidirectional", Origin: Kafka, Doc: "In which direction a group with members can change its protocol: bidirectional, upgrade, downgrade or disabled."},
+	{Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", Min: 10000, Max: maxInt, Internal: true, Origin: Kafka, Doc: "How often regular expressions are matched again although no topic or ACL has changed, in milliseconds."},
+	{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic,consumer,streams", OneOf: []string{"consumer", "classic", "share", "streams"}, Origin: Kafka, Doc: "Without consumer or streams, this broker refuses that value of group.protocol. The other elements have no effect."},
 }
 
 // Assignors are the names of the assignors that brokers have.

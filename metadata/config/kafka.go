@@ -257,6 +257,7 @@ func allKeys() []Key {
 	for _, group := range settingsWithoutEffect {
 		for _, k := range group.keys {
 			k.Scope, k.Support, k.Reason, k.Doc = Broker, group.support, group.reason, "A setting of Kafka."
+			k.Origin = Kafka
 			all = append(all, k)
 		}
 	}

@@ -14,9 +14,9 @@ const (
 )
 
 var podKeys = []Key{
-	{Name: PodName, Scope: Broker, Type: String, NullDefault: true, Doc: "The name of the node's pod in a StatefulSet, such as events-2. A new broker takes the pod's number as its id if that is free. (kraftgo's own)"},
-	{Name: PodUID, Scope: Broker, Type: String, NullDefault: true, Doc: "The UID of the node's pod. A decommissioned broker then stays idle in that pod, and joins again in a new one. (kraftgo's own)"},
-	{Name: PodListener, Scope: Broker, Type: String, NullDefault: true, Doc: "The listener to whose port in advertised.listeners the pod's number is added, as for NodePorts. (kraftgo's own)"},
+	{Name: PodName, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The name of the node's pod in a StatefulSet, such as events-2. A new broker takes the pod's number as its id if that is free."},
+	{Name: PodUID, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The UID of the node's pod. A decommissioned broker then stays idle in that pod, and joins again in a new one."},
+	{Name: PodListener, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The listener to whose port in advertised.listeners the pod's number is added, as for NodePorts."},
 }
 
 // PodNumber returns the number at the end of the name of a StatefulSet's pod.

@@ -79,13 +79,12 @@ func entriesInForce(scope config.Scope) map[string]string {
 		if k.Support != config.InForce {
 			continue
 		}
-		const ownMark = " (kraftgo's own)"
 		name := code(k.Name)
 		if k.IsOwn() {
-			name += ownMark
+			name += " " + config.OwnMark
 		}
 		head := fmt.Sprintf("%s: %s; %s; %s.", name, validValues(k), defaultOf(k), howToChange(k))
-		entries[k.Name] = reference.Entry(head, strings.TrimSuffix(k.Doc, ownMark))
+		entries[k.Name] = reference.Entry(head, k.Doc)
 	}
 	return entries
 }

@@ -5,6 +5,26 @@ import (
 	"testing"
 )
 
+func TestTheTableHasNoEmptyCell(t *testing.T) {
+	for _, k := range allSettings {
+		require := func(column string, isFilled bool) {
+			if !isFilled {
+				t.Errorf("%s setting %s has no %s; want a value in that column", k.Scope, k.Name, column)
+			}
+		}
+		require("Doc", k.Doc != "")
+		require("Origin", k.Origin != 0)
+	}
+}
+
+func TestOnlyOwnSettingsAreMarkedForUsers(t *testing.T) {
+	for _, k := range allSettings {
+		if marks := strings.Count(k.Documentation(), "(kraftgo's own)"); marks > 1 || (marks == 1) != k.IsOwn() {
+			t.Errorf("%s is documented as %q; want one mark if its Origin is Kraftgo, and otherwise none", k.Name, k.Documentation())
+		}
+	}
+}
+
 // A broker setting that gives the default of a topic setting must not accept a value that is
 // invalid for topics. For example, with log.roll.ms=-1 no log could be opened any more, not even
 // after a restart.

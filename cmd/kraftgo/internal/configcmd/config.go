@@ -93,7 +93,7 @@ func configReference(c *cli.Context) error {
 				if k.NullDefault {
 					value = "(none)"
 				}
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", scope, k.Name, k.Type, value, k.Doc)
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", scope, k.Name, k.Type, value, k.Documentation())
 			}
 		}
 		if len(withoutEffect) > 0 {
@@ -115,9 +115,9 @@ func configReference(c *cli.Context) error {
 func meaning(k *config.Key) string {
 	switch k.Support {
 	case config.Ignored:
-		return k.Doc + " No effect: " + k.Reason + "."
+		return k.Documentation() + " No effect: " + k.Reason + "."
 	case config.NotBuilt, config.NotBuiltSecurity:
-		return k.Doc + " Only its default is accepted: " + k.Reason + "."
+		return k.Documentation() + " Only its default is accepted: " + k.Reason + "."
 	}
-	return k.Doc
+	return k.Documentation()
 }
