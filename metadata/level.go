@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -127,9 +128,6 @@ const LevelOfAgreedTime int16 = 5
 // node with a full disk goes on.
 const LevelOfReserves int16 = 5
 
-// LevelOfReserveSetting is the lowest level at which every broker knows the setting cluster.disk.reserve.bytes.
-const LevelOfReserveSetting int16 = 6
-
 // LevelOfVitals is the lowest level at which every broker reports how fast it is and why it stops, and
 // leaves slow brokers out of ISRs.
 const LevelOfVitals int16 = 5
@@ -199,15 +197,6 @@ const LevelOfPartialRestores int16 = 5
 // LevelOfBackupChecks is the lowest level at which the controller notes the results of the backup's checks and sweeps.
 const LevelOfBackupChecks int16 = 5
 
-// LevelOfClientMetrics is the lowest level at which every broker knows the setting client.metrics.enable.
-const LevelOfClientMetrics int16 = 4
-
-// LevelOfMemoryBounds is the lowest level at which every broker knows the settings cluster.memory.*.
-const LevelOfMemoryBounds int16 = 5
-
-// LevelOfGuardedSubjects is the lowest level at which every broker knows the setting registry.require.alter.
-const LevelOfGuardedSubjects int16 = 5
-
 // LevelOfUserGroups is the lowest level at which every broker applies ACLs to the groups of a client for which
 // another broker has forwarded a request.
 const LevelOfUserGroups int16 = 4
@@ -246,9 +235,6 @@ const LevelOfComparedStarts int16 = 6
 
 // LevelOfOverlappingWrites is the lowest level at which a write-ahead log has several writes in flight.
 const LevelOfOverlappingWrites int16 = 6
-
-// LevelOfBucketReplication is the lowest level at which every broker can replicate through a bucket.
-const LevelOfBucketReplication int16 = 6
 
 // LevelOfDefaultTiering is the lowest level at which a topic can have [TieredByDefaultKey].
 const LevelOfDefaultTiering int16 = 6
@@ -297,94 +283,69 @@ var levelOfType = map[RecordType]int16{TypeDelegationToken: 2, TypeRemoveDelegat
 // it.
 type levelled interface{ level() int16 }
 
+// levelOfResource has the levels of the resource types that were introduced after level 1.
+var levelOfResource = map[ResourceType]int16{
+	ResourceCluster:        LevelOfFoundedSettings,
+	ResourceGroup:          LevelOfConsumerGroups,
+	ResourceBalance:        LevelOfBalancer,
+	ResourceMirror:         LevelOfMirrors,
+	ResourceMirroredTopic:  LevelOfMirrors,
+	ResourceMirroredAccess: LevelOfMirrors,
+	ResourceBrokerNotes:    LevelOfBrokerNotes,
+	ResourceGroupNotes:     LevelOfGroupNotes,
+	ResourceBackup:         LevelOfBackups,
+	ResourceRegistry:       LevelOfSchemas,
+	ResourceLineage:        LevelOfLineage,
+}
+
+// laterAnnotations are the keys that are no settings, and were introduced after their resource type.
+// A key that ends with a dot stands for all keys with this prefix.
+var laterAnnotations = []struct {
+	resource ResourceType
+	key      string
+	level    int16
+}{
+	{ResourceTopic, TieredByDefaultKey, LevelOfDefaultTiering},
+	{ResourceCluster, TwoInSyncKey, LevelOfSharedMinimum},
+	{ResourceCluster, KeptPrefix, LevelOfKeptSettings},
+	{ResourceCluster, StrictCutOverKey, LevelOfSourceDefaults},
+	{ResourceCluster, OpenRegistryKey, LevelOfOpenRegistry},
+	{ResourceMirroredTopic, "source.defaults", LevelOfSourceDefaults},
+	{ResourceBrokerNotes, "settings", LevelOfKeptSettings},
+	{ResourceBrokerNotes, "full.", LevelOfFullDirectories},
+	{ResourceBrokerNotes, "aside.recall", LevelOfRecalls},
+	{ResourceBrokerNotes, "aside.bucket", LevelOfBucketAccess},
+	{ResourceBrokerNotes, "slow.probation", LevelOfProbations},
+}
+
+// scopeOfResource has the resource types whose keys can be settings.
+var scopeOfResource = map[ResourceType]config.Scope{
+	ResourceTopic:         config.Topic,
+	ResourceBroker:        config.Broker,
+	ResourceCluster:       config.Broker,
+	ResourceGroup:         config.Group,
+	ResourceClientMetrics: config.ClientMetrics,
+}
+
+// SettingsScope returns the scope of the settings that a resource can have. ok is false if it has
+// only annotations.
+func (t ResourceType) SettingsScope() (scope config.Scope, ok bool) {
+	scope, ok = scopeOfResource[t]
+	return scope, ok
+}
+
 func (c *ConfigRecord) level() int16 {
-	if c.Name == "cluster.replica.rebuild.second.ms" {
-		return LevelOfBrokerNotes
+	level := levelOfResource[c.Resource.Type]
+	if scope, ok := c.Resource.Type.SettingsScope(); ok {
+		level = max(level, config.LevelOf(scope, c.Name, c.Value))
 	}
-	if c.Resource.Type == ResourceBackup || c.Name == "backup.enable" || c.Name == "cluster.restore.paused" || strings.HasPrefix(c.Name, "cluster.tiering.") {
-		return LevelOfBackups
+	for _, a := range laterAnnotations {
+		matches := c.Name == a.key || strings.HasSuffix(a.key, ".") && strings.HasPrefix(c.Name, a.key)
+		if matches && a.resource == c.Resource.Type {
+			level = max(level, a.level)
+		}
 	}
-	if strings.HasPrefix(c.Name, "schema.validation.") && c.Value != nil && strings.Contains(*c.Value, "strict") {
-		return LevelOfThoroughValidation
-	}
-	if c.Resource.Type == ResourceRegistry || strings.HasPrefix(c.Name, "schema.validation.") || strings.HasPrefix(c.Name, "confluent.") {
-		return LevelOfSchemas
-	}
-	if c.Name == "cluster.slow.aside.enable" {
-		return LevelOfVitals
-	}
-	if c.Name == TieredByDefaultKey {
-		return LevelOfDefaultTiering
-	}
-	if strings.HasPrefix(c.Name, "cluster.topic.policy.") {
-		return LevelOfTopicPolicies
-	}
-	if c.Name == "replication.bucket.enable" {
-		return LevelOfBucketReplication
-	}
-	if c.Name == "cluster.disk.reserve.bytes" {
-		return LevelOfReserveSetting
-	}
-	if strings.HasPrefix(c.Name, "cluster.memory.") {
-		return LevelOfMemoryBounds
-	}
-	if c.Name == "sasl.oauthbearer.groups.unknown.deny" {
-		return LevelOfUnknownGroups
-	}
-	if c.Name == "registry.require.alter" {
-		return LevelOfGuardedSubjects
-	}
-	if c.Name == StrictCutOverKey || c.Resource.Type == ResourceMirroredTopic && c.Name == "source.defaults" {
-		return LevelOfSourceDefaults
-	}
-	if c.Name == OpenRegistryKey {
-		return LevelOfOpenRegistry
-	}
-	if c.Name == TwoInSyncKey {
-		return LevelOfSharedMinimum
-	}
-	if strings.HasPrefix(c.Name, "kraftgo.streams.") {
-		return LevelOfStreamsGroups
-	}
-	if c.Resource.Type == ResourceCluster && strings.HasPrefix(c.Name, KeptPrefix) {
-		return LevelOfKeptSettings
-	}
-	if c.Resource.Type == ResourceBrokerNotes && c.Name == "settings" {
-		return LevelOfKeptSettings
-	}
-	if c.Resource.Type == ResourceBrokerNotes && strings.HasPrefix(c.Name, "full.") {
-		return LevelOfFullDirectories
-	}
-	if c.Resource.Type == ResourceBrokerNotes && c.Name == "aside.recall" {
-		return LevelOfRecalls
-	}
-	if c.Resource.Type == ResourceBrokerNotes && c.Name == "aside.bucket" {
-		return LevelOfBucketAccess
-	}
-	if c.Resource.Type == ResourceBrokerNotes && c.Name == "slow.probation" {
-		return LevelOfProbations
-	}
-	if c.Name == "client.metrics.enable" {
-		return LevelOfClientMetrics
-	}
-	switch c.Resource.Type {
-	case ResourceCluster:
-		return LevelOfFoundedSettings
-	case ResourceGroup:
-		return LevelOfConsumerGroups
-	case ResourceMirror, ResourceMirroredTopic, ResourceMirroredAccess:
-		return LevelOfMirrors
-	case ResourceBrokerNotes:
-		return LevelOfBrokerNotes
-	case ResourceGroupNotes:
-		return LevelOfGroupNotes
-	case ResourceLineage:
-		return LevelOfLineage
-	}
-	if c.Resource.Type == ResourceBalance || c.Name == "balance" || strings.HasPrefix(c.Name, "cluster.balance.") {
-		return LevelOfBalancer
-	}
-	return 1
+	return level
 }
 
 func (p *PartitionRecord) level() int16 {

@@ -72,7 +72,14 @@ func (s Scope) String() string { return [...]string{"topic", "broker", "group", 
 // Dynamic says how a broker setting can be changed while the broker runs (KIP-226).
 type Dynamic uint8
 
-// The ways in which a broker setting can be changed.
+// The ways in which a broker setting can be changed. A setting that has an effect is ReadOnly only
+// for one of these reasons:
+//   - it describes one node or its machine: addresses, directories, sizes of memory and disks;
+//   - it is about authentication, authorization or the audit log, which a client that may alter
+//     settings must not reach;
+//   - broker.session.timeout.ms and broker.heartbeat.interval.ms are the terms of a lease, and a
+//     broker that is cut off would not learn that its lease has become shorter;
+//   - log.flush.scheduler.interval.ms is only the default of log.flush.interval.ms, which can change.
 const (
 	ReadOnly    Dynamic = iota // not at all: the broker reads it when it starts
 	PerBroker                  // for one broker, or for all
@@ -118,9 +125,14 @@ type Key struct {
 	Verify      func(string) string // returns what is wrong with the value of a string or list, or "" if it is valid; nil: any value is valid
 	OneOf       []string            // the valid values of a string or of the elements of a list; nil: any value is valid
 	Dynamic     Dynamic
-	// WasReadOnly says that release 0.2 reads the setting only at the start. So it can be changed
-	// only in a cluster whose level excludes that release.
-	WasReadOnly bool
+	// Level is the lowest level of the feature kraftgo.version at which the metadata may have the
+	// setting. It is 0 only for a broker setting that no request can change.
+	Level int16
+	// ValueLevels has the levels of those values in OneOf that were added after the setting.
+	ValueLevels map[string]int16
+	// ChangeLevel, unless it is 0, is the lowest level at which a request may change the setting.
+	// Earlier releases know it, but read it only at their start or, for a group, accept only its default.
+	ChangeLevel int16
 	// Synonyms are the broker settings from which the default of a topic setting comes. The first
 	// one that is set gives the default.
 	Synonyms []Synonym
@@ -408,6 +420,19 @@ func Lookup(scope Scope, name string) *Key {
 		own.Support, own.Reason = NotBuilt, "listeners have no settings of their own yet"
 	}
 	return &own
+}
+
+// LevelOf returns the lowest feature level at which the metadata may give a setting a value, or
+// remove it (value nil). It returns 0 if the table has no level for the name.
+func LevelOf(scope Scope, name string, value *string) int16 {
+	k := settingsByName[scopedName{scope, name}]
+	switch {
+	case k == nil:
+		return 0
+	case value == nil:
+		return k.Level
+	}
+	return max(k.Level, k.ValueLevels[k.Canonical(*value)])
 }
 
 // mayDifferByListener reports whether each listener can have a value of its own for the setting

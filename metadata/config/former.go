@@ -25,6 +25,7 @@ func formerKeys() []Key {
 		k := &keys[i]
 		k.Support, k.Internal, k.NullDefault, k.Doc = Ignored, true, true, "A setting of Kafka."
 		k.Origin = Kafka
+		k.Level = 1 // a release that does not know the name ignores it too
 		if k.Scope == Broker {
 			k.Dynamic = ClusterWide
 		}

@@ -258,6 +258,9 @@ func allKeys() []Key {
 		for _, k := range group.keys {
 			k.Scope, k.Support, k.Reason, k.Doc = Broker, group.support, group.reason, "A setting of Kafka."
 			k.Origin = Kafka
+			if k.Dynamic != ReadOnly {
+				k.Level = 1 // a release that does not know the name ignores it too
+			}
 			all = append(all, k)
 		}
 	}

@@ -3,7 +3,7 @@ package config
 // memoryKeys are the settings of package cluster/bounds.
 var memoryKeys = []Key{
 	{Name: "cluster.memory.percent", Scope: Broker, Type: Int, Default: "0", Min: 0, Max: 80, Dynamic: ClusterWide,
-		Origin: Kraftgo, Doc: "The part of a node's memory for producers, transactional ids, groups, partitions and ACLs together. Above it, clients that make many new ones are refused. 0 only warns, as if it were 50. A new cluster is founded with 50."},
+		Level: 5, Origin: Kraftgo, Doc: "The part of a node's memory for producers, transactional ids, groups, partitions and ACLs together. Above it, clients that make many new ones are refused. 0 only warns, as if it were 50. A new cluster is founded with 50."},
 	memoryKey("producers", "producers in partitions", sharesMemory),
 	memoryKey("transactions", "transactional ids", sharesMemory),
 	memoryKey("groups", "groups", sharesMemory),
@@ -17,5 +17,5 @@ const sharesMemory = "what is free of cluster.memory.percent"
 
 func memoryKey(kind, what, byDefault string) Key {
 	return Key{Name: "cluster.memory." + kind + ".bytes", Scope: Broker, Type: Long, Default: "0", Min: 0, Max: 1 << 50, Dynamic: ClusterWide,
-		Origin: Kraftgo, Doc: "A node's memory for " + what + ". 0 means " + byDefault + "."}
+		Level: 5, Origin: Kraftgo, Doc: "A node's memory for " + what + ". 0 means " + byDefault + "."}
 }

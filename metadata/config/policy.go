@@ -26,14 +26,14 @@ const (
 
 var policyKeys = []Key{
 	{Name: PolicyMinReplicas, Scope: Broker, Type: Int, Default: "0", Min: 0, Max: math.MaxInt16, Dynamic: ClusterWide,
-		Origin: Kraftgo, Doc: "The fewest replicas that a client may give a topic. 0 allows any number."},
+		Level: 6, Origin: Kraftgo, Doc: "The fewest replicas that a client may give a topic. 0 allows any number."},
 	{Name: PolicyMaxPartitions, Scope: Broker, Type: Int, Default: "0", Min: 0, Max: maxInt, Dynamic: ClusterWide,
-		Origin: Kraftgo, Doc: "The most partitions that a client may give a topic. 0 allows any number."},
+		Level: 6, Origin: Kraftgo, Doc: "The most partitions that a client may give a topic. 0 allows any number."},
 	{Name: PolicyConfigs, Scope: Broker, Type: List, Dynamic: ClusterWide,
-		Origin: Kraftgo, Doc: "The values that a client may give to topic settings, as in backup.enable=true,retention.ms=1h..30d|-1."},
+		Level: 6, Origin: Kraftgo, Doc: "The values that a client may give to topic settings, as in backup.enable=true,retention.ms=1h..30d|-1."},
 	{Name: PolicyProtected, Scope: Broker, Type: List, Dynamic: ClusterWide,
 		Form: regexp.MustCompile(`^[a-zA-Z0-9._*-]{1,249}$`), FormDoc: "names of topics with commas between them, in which * stands for any text",
-		Origin: Kraftgo, Doc: "The topics that cannot be deleted. A * in a name stands for any text."},
+		Level: 6, Origin: Kraftgo, Doc: "The topics that cannot be deleted. A * in a name stands for any text."},
 }
 
 // The parser needs the table of settings, so the table cannot name it.

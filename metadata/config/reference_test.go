@@ -27,6 +27,7 @@ with a word. Quotas are in [security](security.md#users-acls-and-quotas).
 |---|---|
 | kraftgo's own | Apache Kafka does not have the setting. |
 | live | ~kraftgo config set~ or an admin client can change it while the cluster runs. |
+| from level N | It can be changed only once that [level](upgrading.md) of ~kraftgo.version~ is finalized. |
 | restart | A node reads it only when it starts. |
 | per listener | ~listener.name.NAME.SETTING~ gives one listener a value of its own. |
 | new clusters | A cluster that this version creates has this default in place of the other one. |
@@ -144,15 +145,21 @@ func defaultOf(k *config.Key) string {
 }
 
 func howToChange(k *config.Key) string {
-	if k.Scope != config.Broker {
-		return "live"
-	}
 	text := "live"
+	if level := max(k.Level, k.ChangeLevel); level > 1 {
+		text += fmt.Sprint(" from level ", level)
+	}
+	for _, value := range slices.Sorted(maps.Keys(k.ValueLevels)) {
+		text += fmt.Sprintf(", %s from level %d", code(value), k.ValueLevels[value])
+	}
+	if k.Scope != config.Broker {
+		return text
+	}
 	switch k.Dynamic {
 	case config.ReadOnly:
 		text = "restart"
 	case config.OneBroker:
-		text = "live, for one node at a time"
+		text += ", for one node at a time"
 	}
 	// A node refuses to start with groups that differ by listener, since a member could avoid a DENY.
 	if config.Lookup(config.Broker, "listener.name.any."+k.Name).Support == config.InForce && !strings.HasPrefix(k.Name, "sasl.oauthbearer.groups.") {

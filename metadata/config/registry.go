@@ -34,8 +34,9 @@ var ValidationSettings = []string{
 const StrategyPackage = "io.confluent.kafka.serializers.subject."
 
 var (
-	validations = []string{ValidationOff, ValidationID, ValidationFull, ValidationStrict, ValidationCountID, ValidationCountFull, ValidationCountStrict}
-	strategies  = []string{
+	validations      = []string{ValidationOff, ValidationID, ValidationFull, ValidationStrict, ValidationCountID, ValidationCountFull, ValidationCountStrict}
+	validationLevels = map[string]int16{ValidationStrict: 5, ValidationCountStrict: 5}
+	strategies       = []string{
 		StrategyPackage + "TopicNameStrategy", StrategyPackage + "RecordNameStrategy", StrategyPackage + "TopicRecordNameStrategy",
 		"TopicNameStrategy", "RecordNameStrategy", "TopicRecordNameStrategy",
 	}
@@ -45,11 +46,11 @@ var registryKeys = []Key{
 	{Name: RegistryListener, Scope: Broker, Type: String, Default: "127.0.0.1:9681", Origin: Kraftgo, Doc: "HTTP for the schema registry, as host:port, or none. In a cluster that was founded before release 0.4, the default is none. Flag --registry."},
 	{Name: RegistryProtocol, Scope: Broker, Type: String, NullDefault: true, OneOf: []string{"PLAINTEXT", "SASL_SSL"}, Origin: Kraftgo, Doc: "SASL_SSL: the schema registry speaks HTTPS, with the certificate of the listeners for clients, and every caller logs in. By default it is as admin.security.protocol."},
 	{Name: RegistryPasswords, Scope: Broker, Type: Boolean, Default: "false", Origin: Kraftgo, Doc: "true: a user's password alone logs in to the schema registry, even if no listener for clients would take it, or only with a client certificate."},
-	{Name: RegistryNeedsAlter, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Origin: Kraftgo, Doc: "true: to add a version to a subject, or to delete one, a user needs the right Alter on its topic. Otherwise any producer can register a schema that undoes the topic's validation, or ends a rule for encryption."},
-	{Name: "schema.validation.key", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Origin: Kraftgo, Doc: "As schema.validation.value, for keys."},
-	{Name: "schema.validation.value", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Origin: Kraftgo, Doc: "id: a value must name a schema of the topic's subject. full: it must also fit that schema. strict: also its formats and logical types. count-id, count-full and count-strict count such records, and refuse none. Producers can register other schemas, unless the brokers have registry.require.alter=true."},
-	{Name: "confluent.key.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Origin: Confluent, Doc: "true stands for schema.validation.key=id, unless that is set."},
-	{Name: "confluent.value.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Origin: Confluent, Doc: "true stands for schema.validation.value=id, unless that is set."},
-	{Name: "confluent.key.subject.name.strategy", Scope: Topic, Type: String, Default: strategies[0], OneOf: strategies, Internal: true, Origin: Confluent, Doc: "The subject that must have the schema of a key: TOPIC-key, the name of its record, or TOPIC- and that name."},
-	{Name: "confluent.value.subject.name.strategy", Scope: Topic, Type: String, Default: strategies[0], OneOf: strategies, Internal: true, Origin: Confluent, Doc: "The same for values."},
+	{Name: RegistryNeedsAlter, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Level: 5, Origin: Kraftgo, Doc: "true: to add a version to a subject, or to delete one, a user needs the right Alter on its topic. Otherwise any producer can register a schema that undoes the topic's validation, or ends a rule for encryption."},
+	{Name: "schema.validation.key", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Level: 4, ValueLevels: validationLevels, Origin: Kraftgo, Doc: "As schema.validation.value, for keys."},
+	{Name: "schema.validation.value", Scope: Topic, Type: String, Default: ValidationOff, OneOf: validations, Internal: true, Level: 4, ValueLevels: validationLevels, Origin: Kraftgo, Doc: "id: a value must name a schema of the topic's subject. full: it must also fit that schema. strict: also its formats and logical types. count-id, count-full and count-strict count such records, and refuse none. Producers can register other schemas, unless the brokers have registry.require.alter=true."},
+	{Name: "confluent.key.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Level: 4, Origin: Confluent, Doc: "true stands for schema.validation.key=id, unless that is set."},
+	{Name: "confluent.value.schema.validation", Scope: Topic, Type: Boolean, Default: "false", Internal: true, Level: 4, Origin: Confluent, Doc: "true stands for schema.validation.value=id, unless that is set."},
+	{Name: "confluent.key.subject.name.strategy", Scope: Topic, Type: String, Default: strategies[0], OneOf: strategies, Internal: true, Level: 4, Origin: Confluent, Doc: "The subject that must have the schema of a key: TOPIC-key, the name of its record, or TOPIC- and that name."},
+	{Name: "confluent.value.subject.name.strategy", Scope: Topic, Type: String, Default: strategies[0], OneOf: strategies, Internal: true, Level: 4, Origin: Confluent, Doc: "The same for values."},
 }

@@ -28,7 +28,7 @@ var securityKeys = []Key{
 	{Name: GroupsClaim, Scope: Broker, Type: String, Origin: Kraftgo, Doc: "The name of the claim in which a token lists the groups of its user, for ACLs of Group:NAME; empty: clients have no groups. With it, OAuth connections end with their token, and cannot make delegation tokens."},
 	{Name: GroupsDelimiter, Scope: Broker, Type: String, Origin: Kraftgo, Doc: "The text at which a claim for groups is split if it is a string, or the word 'space'; empty: the string is one name."},
 	{Name: UnknownGroupsDeny, Scope: Broker, Type: Boolean, Default: "false",
-		Origin: Kraftgo, Doc: "Whether a token without the claim for groups is denied what the DENY of any group covers. New clusters are founded with true."},
+		Level: 5, Origin: Kraftgo, Doc: "Whether a token without the claim for groups is denied what the DENY of any group covers. New clusters are founded with true."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Scope: Broker, Type: Long, Default: "3600000", Origin: Kafka, Doc: "How often the public keys of the issuer are fetched."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Scope: Broker, Type: Long, Default: "10000", Origin: Kafka, Doc: "The longest pause between attempts to fetch the keys."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Scope: Broker, Type: Long, Default: "100", Origin: Kafka, Doc: "The first pause between attempts to fetch the keys."},

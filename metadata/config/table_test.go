@@ -14,6 +14,9 @@ func TestTheTableHasNoEmptyCell(t *testing.T) {
 		}
 		require("Doc", k.Doc != "")
 		require("Origin", k.Origin != 0)
+		if k.Scope != Broker || k.Dynamic != ReadOnly {
+			require("Level", k.Level != 0)
+		}
 	}
 }
 

@@ -173,16 +173,10 @@ func ReplaceConfigs(m *metadata.Image, r metadata.Resource, settings []Setting) 
 	return records, nil
 }
 
+// scopeOf returns the scope of a resource type that checkResource has accepted.
 func scopeOf(t metadata.ResourceType) config.Scope {
-	switch t {
-	case metadata.ResourceTopic:
-		return config.Topic
-	case metadata.ResourceGroup:
-		return config.Group
-	case metadata.ResourceClientMetrics:
-		return config.ClientMetrics
-	}
-	return config.Broker
+	scope, _ := t.SettingsScope()
+	return scope
 }
 
 func checkResource(m *metadata.Image, r metadata.Resource) *Refusal {
@@ -277,21 +271,16 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 		if err := k.Check(value); err != nil {
 			return refuse(wire.ErrInvalidConfig, "%v", err)
 		}
-		// The releases without streams groups accept only the defaults.
-		if strings.HasPrefix(name, "streams.") && k.Canonical(value) != k.Default && m.Level() < metadata.LevelOfStreamsGroups {
-			return refuse(wire.ErrInvalidConfig, "%s cannot be changed yet: %v", name, &metadata.LevelTooLowError{Needs: metadata.LevelOfStreamsGroups, Finalized: m.Level()})
+		if k.Canonical(value) != k.Default && m.Level() < k.ChangeLevel {
+			return refuse(wire.ErrInvalidConfig, "%s cannot be changed yet: %v", name, &metadata.LevelTooLowError{Needs: k.ChangeLevel, Finalized: m.Level()})
 		}
 		return nil
 	}
 	if k.Dynamic == config.ReadOnly {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s)", name)
 	}
-	needs := metadata.LevelOfRunningSettings
-	if strings.HasPrefix(name, "group.streams.") {
-		needs = metadata.LevelOfStreamsGroups
-	}
-	if k.WasReadOnly && m.Level() < needs {
-		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s): %v", name, &metadata.LevelTooLowError{Needs: needs, Finalized: m.Level()})
+	if m.Level() < k.ChangeLevel {
+		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s): %v", name, &metadata.LevelTooLowError{Needs: k.ChangeLevel, Finalized: m.Level()})
 	}
 	if k.Dynamic == config.OneBroker && r.Name == "" {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: [%s]", name)
