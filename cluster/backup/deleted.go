@@ -99,7 +99,7 @@ func readDeletions(m *metadata.Image) ([]*deletion, error) {
 func portableSettings(settings map[string]string) map[string]string {
 	out := map[string]string{}
 	for name, value := range settings {
-		if !strings.HasSuffix(name, ".replication.throttled.replicas") {
+		if config.IsExported(config.Topic, name) {
 			out[name] = value
 		}
 	}

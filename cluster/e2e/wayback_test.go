@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,9 +36,8 @@ func TestTheWayBackExcludesTheSettingsThatKafkaRefuses(t *testing.T) {
 	}
 	excluded := regexp.MustCompile("^(" + strings.Join(config.SplitList(properties["config.properties.exclude"]), "|") + ")$")
 	for _, k := range config.All(config.Topic) {
-		isRefused := k.IsOwn() || k.Internal || slices.Contains(config.TieringSettings, k.Name)
-		if isRefused && !excluded.MatchString(k.Name) {
-			t.Errorf("MirrorMaker would send %s to Kafka; want it in config.properties.exclude", k.Name)
+		if got, want := excluded.MatchString(k.Name), k.Migration == config.Omit; got != want {
+			t.Errorf("config.properties.exclude matches %s: %v, want %v", k.Name, got, want)
 		}
 	}
 }

@@ -17,17 +17,20 @@ type lossRule struct {
 	deletes func(now, next string) bool
 }
 
-var lossRules = map[string]lossRule{
-	cleanupPolicy:                    {"", addsPolicy},
-	"retention.ms":                   {"delete", isLowerLimit},
-	"retention.bytes":                {"delete", isLowerLimit},
-	"local.retention.ms":             {"delete", isLowerLimit},
-	"local.retention.bytes":          {"delete", isLowerLimit},
-	"delete.retention.ms":            {"compact", isLowerLimit},
-	"min.compaction.lag.ms":          {"compact", isLowerLimit},
-	"remote.storage.enable":          {"", func(now, next string) bool { return isTurnedOn(next, now) }},
-	"remote.log.delete.on.disable":   {"", isTurnedOn},
-	"unclean.leader.election.enable": {"", isTurnedOn},
+var lossRules = map[config.Loss]lossRule{
+	config.IfPolicyAdded:      {"", addsPolicy},
+	config.IfLowerWithDelete:  {"delete", isLowerLimit},
+	config.IfLowerWithCompact: {"compact", isLowerLimit},
+	config.IfTurnedOn:         {"", isTurnedOn},
+	config.IfTurnedOff:        {"", func(now, next string) bool { return isTurnedOn(next, now) }},
+}
+
+// lossRuleOf returns the rule of a topic setting. ok is false if no change of it deletes records.
+func lossRuleOf(name string) (rule lossRule, ok bool) {
+	if k := config.Lookup(config.Topic, name); k != nil {
+		rule, ok = lossRules[k.Loss]
+	}
+	return rule, ok
 }
 
 // UnknownValue stands for a value that the brokers do not report. The rules assume the worst of it.
@@ -49,12 +52,15 @@ func isLowerLimit(now, next string) bool {
 func isTurnedOn(now, next string) bool { return now != "true" && next != "false" }
 
 // CanDeleteRecords reports whether some change of a topic setting deletes records.
-func CanDeleteRecords(name string) bool { return lossRules[name].deletes != nil }
+func CanDeleteRecords(name string) bool {
+	_, ok := lossRuleOf(name)
+	return ok
+}
 
 // DeletesMore reports whether a topic may keep fewer records if a setting changes from now to next.
 // policy is its cleanup.policy afterwards. Each of the three may be [UnknownValue].
 func DeletesMore(name, now, next, policy string) bool {
-	rule, ok := lossRules[name]
+	rule, ok := lossRuleOf(name)
 	isActive := rule.policy == "" || policy == UnknownValue || slices.Contains(config.SplitList(policy), rule.policy)
 	return ok && isActive && rule.deletes(now, next)
 }

@@ -79,13 +79,13 @@ func doubtUnit(k *config.Key, value string) string {
 	return ""
 }
 
-// lossSettingOf returns the topic setting in lossRules that k is, or whose default k is in the same
-// unit. Only such defaults can change while brokers run. It returns "" if there is none.
+// lossSettingOf returns the topic setting that can delete records and that k is, or whose default k is in
+// the same unit. Only such defaults can change while brokers run. It returns "" if there is none.
 func lossSettingOf(k *config.Key) string {
-	for name := range lossRules {
-		isDefault := k.Scope == config.Broker && slices.Contains(config.Lookup(config.Topic, name).Synonyms, config.Synonym{Name: k.Name, Multiply: 1})
-		if isDefault || k.Scope == config.Topic && k.Name == name {
-			return name
+	for _, ofTopic := range config.All(config.Topic) {
+		isDefault := k.Scope == config.Broker && slices.Contains(ofTopic.Synonyms, config.Synonym{Name: k.Name, Multiply: 1})
+		if (isDefault || k == ofTopic) && CanDeleteRecords(ofTopic.Name) {
+			return ofTopic.Name
 		}
 	}
 	return ""

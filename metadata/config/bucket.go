@@ -46,6 +46,4 @@ var bucketKeys = []Key{
 	{Name: RestoreSkipDamage, Scope: Broker, Type: Boolean, Default: "false", Origin: Kraftgo, Doc: "The restore goes on past records that the backup has lost, and lists them."},
 	{Name: RestorePaused, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Level: 4, Origin: Kraftgo, Doc: "Retention deletes no records, and offsets do not expire. A restore sets it for all brokers."},
 	{Name: ReplicationBucketURL, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The bucket through which topics with replication.bucket.enable replicate between racks. It must be outside cluster.bucket.url."},
-	{Name: ReplicationBucketEnable, Scope: Topic, Type: Boolean, Default: "false", Internal: true, Level: 6, Origin: Kraftgo, Doc: "Whether the topic replicates between racks through cluster.replication.bucket.url while that is cheaper. Acknowledgements then take longer. Internal topics ignore it."},
-	{Name: BackupEnable, Scope: Topic, Type: Boolean, Default: "true", Internal: true, Level: 4, Origin: Kraftgo, Doc: "Whether the topic's records go into the cluster's backup. Without that, a restore makes the topic empty. Internal topics ignore it."},
 }

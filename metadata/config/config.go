@@ -140,7 +140,13 @@ type Key struct {
 	Reason   string // why Support is not InForce; else ""
 	Internal bool   // DescribeConfigs returns the setting only if it has been set, as in Kafka
 	Origin   Origin
-	Doc      string // what the setting does; users get [Key.Documentation]
+	// Export says whether 'kraftgo export' and backups have a setting of a topic or group.
+	Export Transfer
+	// Migration says whether MirrorMaker sends a topic setting to Apache Kafka. It omits those that
+	// Kafka may refuse, and those that MirrorMaker omits by default.
+	Migration Transfer
+	Loss      Loss
+	Doc       string // what the setting does; users get [Key.Documentation]
 }
 
 // Synonym is a broker setting that gives the default of a topic setting. Its value times Multiply

@@ -28,6 +28,10 @@ func formerKeys() []Key {
 		k.Level = 1 // a release that does not know the name ignores it too
 		if k.Scope == Broker {
 			k.Dynamic = ClusterWide
+		} else {
+			k.Export = Include
+			k.Migration = Omit
+			k.Loss = Harmless
 		}
 	}
 	return keys

@@ -7,7 +7,7 @@ import (
 
 // settingsWithoutEffect are broker settings of Kafka 4.4 that have no effect in kraftgo, grouped by
 // their Support and the reason for it. When kraftgo gets a feature, the settings of this feature
-// move to mainSettings. Names, types, defaults and ranges are Kafka's.
+// move to the part of the table for that feature. Names, types, defaults and ranges are Kafka's.
 var settingsWithoutEffect = []struct {
 	support Support
 	reason  string
@@ -251,9 +251,9 @@ var settingsWithoutEffect = []struct {
 	}},
 }
 
-// allKeys returns the settings in mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, settingsWithoutEffect, groupKeys and formerKeys.
+// allKeys returns the rows of all parts of the table.
 func allKeys() []Key {
-	all := slices.Concat(mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, memoryKeys, policyKeys)
+	all := slices.Concat(topicSettings, topicDefaults, mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, memoryKeys, policyKeys)
 	for _, group := range settingsWithoutEffect {
 		for _, k := range group.keys {
 			k.Scope, k.Support, k.Reason, k.Doc = Broker, group.support, group.reason, "A setting of Kafka."

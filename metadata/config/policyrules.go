@@ -45,7 +45,7 @@ func parseRule(text string) (Rule, error) {
 		return r, fmt.Errorf("there is no such topic setting (did you mean %s?)", Nearest(Topic, name))
 	case r.Key == nil:
 		return r, errors.New("there is no such topic setting; 'kraftgo config reference' lists them")
-	case r.Key.Form == replicaForm:
+	case r.Key.NamesReplicas():
 		return r, errors.New("reassignments need this setting, so it can have no rule")
 	}
 	for choice := range strings.SplitSeq(allowed, "|") {

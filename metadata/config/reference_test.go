@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,6 +58,32 @@ func TestSettingsReference(t *testing.T) {
 		}
 	}
 	reference.Check(t, "../../cmd/kraftgo/manual/settings.md", page)
+}
+
+// The file for MirrorMaker in the manual has an up-to-date list of the settings that stay behind.
+func TestSettingsReferenceForMirrorMaker(t *testing.T) {
+	const file = "../../cmd/kraftgo/manual/kafka-migration.md"
+	const property = "\nconfig.properties.exclude ="
+	page, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, rest, _ := strings.Cut(string(page), property)
+	_, after, ok := strings.Cut(rest, "\n```")
+	if !ok {
+		t.Fatalf("%s has no block that ends with config.properties.exclude; want one", file)
+	}
+	var names []string
+	for _, k := range config.All(config.Topic) {
+		if k.Migration == config.Omit {
+			names = append(names, k.Name)
+		}
+	}
+	var lines []string
+	for chunk := range slices.Chunk(names, 3) {
+		lines = append(lines, " \\\n  "+strings.Join(chunk, ", "))
+	}
+	reference.Check(t, file, before+property+strings.Join(lines, ",")+"\n```"+after)
 }
 
 func code(text string) string {

@@ -17,6 +17,26 @@ func TestTheTableHasNoEmptyCell(t *testing.T) {
 		if k.Scope != Broker || k.Dynamic != ReadOnly {
 			require("Level", k.Level != 0)
 		}
+		if k.Scope == Topic || k.Scope == Group {
+			require("Export", k.Export != 0)
+		}
+		if k.Scope == Topic {
+			require("Migration", k.Migration != 0)
+			require("Loss", k.Loss != 0)
+		}
+	}
+}
+
+func TestTheCellsOfATopicSettingAgree(t *testing.T) {
+	for _, k := range All(Topic) {
+		// Kafka refuses a topic with a name that it does not know, and tiering unless it is set up.
+		isRefused := k.Origin != Kafka || k.Internal || strings.HasPrefix(k.Name, "remote.") || strings.HasPrefix(k.Name, "local.")
+		if isRefused && k.Migration != Omit {
+			t.Errorf("MirrorMaker would send %s to Kafka, which refuses it; want Migration: Omit", k.Name)
+		}
+		if k.NamesReplicas() && (k.Export != Omit || k.Migration != Omit) {
+			t.Errorf("%s leaves the cluster; want it omitted everywhere, since it names brokers", k.Name)
+		}
 	}
 }
 

@@ -30,8 +30,6 @@ const (
 )
 
 var tieringKeys = []Key{
-	{Name: "log." + LocalRetentionBytes, Scope: Broker, Type: Long, Default: "-2", Min: -2, Max: maxLong, Dynamic: ClusterWide, Level: 1, Origin: Kafka, Doc: "The default of local.retention.bytes."},
-	{Name: "log." + LocalRetentionMs, Scope: Broker, Type: Long, Default: "-2", Min: -2, Max: maxLong, Dynamic: ClusterWide, Level: 1, Origin: Kafka, Doc: "The default of local.retention.ms."},
 	{Name: RemoteCopyRate, Scope: Broker, Type: Long, Default: "9223372036854775807", Min: 1, Max: maxLong, Dynamic: ClusterWide, Level: 1, Origin: Kafka, Doc: "How fast a broker uploads the pieces of tiered topics."},
 	{Name: RemoteFetchRate, Scope: Broker, Type: Long, Default: "9223372036854775807", Min: 1, Max: maxLong, Dynamic: ClusterWide, Level: 1, Origin: Kafka, Doc: "How fast a broker downloads tiered records for its consumers."},
 	{Name: TierNewTopics, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Level: 4, Origin: Kraftgo, Doc: "New topics get remote.storage.enable=true, unless they are compacted or set it themselves."},

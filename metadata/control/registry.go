@@ -47,7 +47,8 @@ func checkSchemasDeletion(m *metadata.Image, t *metadata.Topic) *Refusal {
 // checkSchemasSettings refuses changes of the settings of the topic of the schemas, but for the throttles of a move.
 func checkSchemasSettings(r metadata.Resource, records []metadata.Record) *Refusal {
 	if r == topicResource(SchemasTopic) && slices.ContainsFunc(records, func(record metadata.Record) bool {
-		return !strings.HasSuffix(record.(*metadata.ConfigRecord).Name, ".replication.throttled.replicas")
+		k := config.Lookup(config.Topic, record.(*metadata.ConfigRecord).Name)
+		return k == nil || !k.NamesReplicas()
 	}) {
 		return refuse(wire.ErrPolicyViolation, "The settings of %s are fixed, since it has all schemas.", SchemasTopic)
 	}

@@ -3,7 +3,6 @@ package control
 import (
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -40,7 +39,8 @@ func isPortable(r *metadata.ConfigRecord) bool {
 	case metadata.ResourceBroker:
 		return r.Resource.Name == ""
 	}
-	return !strings.HasSuffix(r.Name, ".replication.throttled.replicas")
+	scope, hasSettings := r.Resource.Type.SettingsScope()
+	return !hasSettings || config.IsExported(scope, r.Name)
 }
 
 // isOfTopic reports whether a portable record belongs to a topic.

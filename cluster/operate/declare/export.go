@@ -147,8 +147,7 @@ func (e *exporter) ownSettings(ctx context.Context, scope config.Scope, names []
 }
 
 func (e *exporter) exportedSettings(scope config.Scope, name string, d described) (out []setting) {
-	// A throttle belongs to a move that is under way, and names brokers of this cluster.
-	maps.DeleteFunc(d.settings, func(key string, s reported) bool { return !s.isOwn || strings.HasSuffix(key, ".throttled.replicas") })
+	maps.DeleteFunc(d.settings, func(key string, s reported) bool { return !s.isOwn || !config.IsExported(scope, key) })
 	for _, key := range slices.Sorted(maps.Keys(d.settings)) {
 		if s := d.settings[key]; s.isHidden {
 			e.addGap("%s of %s is missing: the brokers do not report its value", key, operate.Resource{Type: resourceOfScope[scope], Name: name})
