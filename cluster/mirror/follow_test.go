@@ -190,6 +190,20 @@ func TestSettingsAreFollowedWithoutDeleting(t *testing.T) {
 	target.awaitEqual(source, "t")
 }
 
+func TestACopyStaysExcludedFromTheBackup(t *testing.T) {
+	source, target := newSites(t)
+	source.create("t", 1)
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitTopic("t")
+	target.set("t", "backup.enable", "false")
+	source.set("t", "max.message.bytes", "6000")
+	target.resume() // makes all tasks due
+	target.awaitText("6000", func() string { return target.TopicSetting(target.ctx, "t", "max.message.bytes") })
+	if got := target.TopicSetting(target.ctx, "t", "backup.enable"); got != "false" {
+		t.Errorf("backup.enable is %q after the mirror has copied the settings; want false", got)
+	}
+}
+
 func TestACLsAndQuotasOfThisClusterStay(t *testing.T) {
 	t.Parallel()
 	open := map[string]string{"cluster.acls": "enforced", "super.users": "User:ANONYMOUS"}

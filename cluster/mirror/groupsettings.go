@@ -123,7 +123,7 @@ func (s *Service) planGroupSettings(m *metadata.Image, d *definition, theirs map
 			case isSet && own == value:
 			case m.Level() < metadata.LevelOfMirrorNotes:
 				omit("%s=%s: the settings of groups are copied after 'kraftgo cluster upgrade finalize'", name, value)
-			case strings.HasPrefix(name, "errors.deadletterqueue.") && !d.ACLs: // they say who gets to read records
+			case ruleOf(config.Group, name) == config.CopyWithACLs && !d.ACLs:
 				omit("%s=%s: the settings for dead letters are copied only with --acls", name, value)
 			case isSet && !copied[group][name]:
 				omit("%s=%s: it has a value of its own here", name, value)

@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,24 +18,25 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
-const (
-	cleanupPolicy = "cleanup.policy"
-	minInSync     = "min.insync.replicas" // a default of the source is followed only if it is higher than that here
-)
+const cleanupPolicy = "cleanup.policy"
 
-var (
-	// dataSettings decide which records a topic accepts and keeps. They get the value that is in force at the
-	// source, also if that is a default of its brokers.
-	dataSettings = []string{
-		cleanupPolicy, "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms", "max.message.bytes",
-		"compression.type", "message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
+// dataSettings are the names of the settings with the rule [config.CopyValue].
+var dataSettings = func() (names []string) {
+	for _, k := range config.All(config.Topic) {
+		if k.Mirror == config.CopyValue {
+			names = append(names, k.Name)
+		}
 	}
-	// ownSettings stay if they are set only here.
-	ownSettings = []string{"durability", control.BalanceSetting, config.ReplicationBucketEnable}
-)
+	return names
+}()
 
-// isThrottle reports whether a setting names brokers, which are others here.
-func isThrottle(name string) bool { return strings.HasSuffix(name, ".replication.throttled.replicas") }
+// ruleOf returns what a mirror does with a setting, or 0 if kraftgo does not have it.
+func ruleOf(scope config.Scope, name string) config.MirrorRule {
+	if k := config.Lookup(scope, name); k != nil {
+		return k.Mirror
+	}
+	return 0
+}
 
 // isTiering reports whether a setting makes Kafka, Confluent's server or Redpanda move records to a bucket.
 func isTiering(name, value string) bool {
@@ -76,10 +76,13 @@ func (s *source) settings(ctx context.Context, topics []string) (all map[string]
 			}
 			settings, timestampLimit := sourceSettings{}, strconv.FormatInt(math.MaxInt64, 10)
 			for _, c := range r.Configs {
-				if c.Name == minInSync && c.Source == kmsg.ConfigSourceDefaultConfig {
+				rule := ruleOf(config.Topic, c.Name)
+				if rule == config.CopyHigherDefault && c.Source == kmsg.ConfigSourceDefaultConfig {
 					continue // it follows from the number of replicas there, which may differ here
 				}
-				if isOfOwn := c.Source == kmsg.ConfigSourceDynamicTopicConfig; c.Value != nil && (isOfOwn || c.Name == minInSync || slices.Contains(dataSettings, c.Name) || isTiering(c.Name, *c.Value)) {
+				isOfOwn := c.Source == kmsg.ConfigSourceDynamicTopicConfig
+				followsDefault := rule == config.CopyValue || rule == config.CopyHigherDefault
+				if c.Value != nil && (isOfOwn || followsDefault || isTiering(c.Name, *c.Value)) {
 					settings[c.Name] = sourceSetting{value: *c.Value, isOfOwn: isOfOwn}
 				}
 				if c.Name == "message.timestamp.difference.max.ms" && c.Value != nil {
@@ -114,25 +117,24 @@ func (s *Service) settingsFor(m *metadata.Image, d *definition, topic string, th
 		}
 	}
 	for name := range present {
-		if isThrottle(name) || slices.Contains(ownSettings, name) || slices.Contains(config.TieringSettings, name) || slices.Contains(config.ValidationSettings, name) {
+		if ruleOf(config.Topic, name).KeepsOverride() {
 			keep(name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(theirs)) {
 		switch k, v := config.Lookup(config.Topic, name), theirs[name]; {
-		case isThrottle(name):
-		case name == config.ReplicationBucketEnable:
-			omit("%s=%s: replication through a bucket is this cluster's own choice", name, v.value)
-		case slices.Contains(config.TieringSettings, name):
-			omit("%s=%s: the settings for tiered storage are this cluster's own", name, v.value)
-		case slices.Contains(config.ValidationSettings, name) && d.Registry == "":
+		case k == nil:
+			omit("%s=%s: %s", name, v.value, config.NoSuchSetting)
+		case k.Mirror == config.NeverCopy:
+			if k.WhyNotCopied != "" {
+				omit("%s=%s: %s", name, v.value, k.WhyNotCopied)
+			}
+		case k.Mirror == config.CopyWithRegistry && d.Registry == "":
 			omit("%s=%s: the settings for the validation of records are carried only with --registry", name, v.value)
-		case k == nil || k.Internal && !slices.Contains(config.ValidationSettings, name):
-			omit("%s=%s: kraftgo does not have this setting", name, v.value)
 		case k.Check(v.value) != nil:
 			keep(name)
 			omit("%s=%s: %v", name, v.value, k.Check(v.value))
-		case name == minInSync && !v.isOfOwn:
+		case k.Mirror == config.CopyHigherDefault && !v.isOfOwn:
 			if n, _ := strconv.ParseInt(v.value, 10, 64); n > s.opts.Settings.TopicInt(m, "", name) {
 				values[name] = v.value
 			}

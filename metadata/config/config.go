@@ -140,6 +140,9 @@ type Key struct {
 	Reason   string // why Support is not InForce; else ""
 	Internal bool   // DescribeConfigs returns the setting only if it has been set, as in Kafka
 	Origin   Origin
+	Mirror   MirrorRule
+	// WhyNotCopied is what a mirror reports if its source has a setting with [NeverCopy]; "": nothing.
+	WhyNotCopied string
 	// Export says whether 'kraftgo export' and backups have a setting of a topic or group.
 	Export Transfer
 	// Migration says whether MirrorMaker sends a topic setting to Apache Kafka. It omits those that

@@ -3,6 +3,43 @@ package config
 // This file has the columns that say what happens to a setting of a topic or group when that is
 // copied or changed. The zero value of each is an empty cell, which fails a test.
 
+// MirrorRule says what a mirror does with a setting. An override is a value that is set on the topic.
+type MirrorRule uint8
+
+// The rules for settings of topics.
+const (
+	// CopyOverride gives the copy the override of its source, or none.
+	CopyOverride MirrorRule = iota + 1
+	// CopyValue is CopyOverride, but a default of the source that differs from the default here
+	// becomes an override too. It is for settings that decide which records a topic accepts and keeps.
+	CopyValue
+	// CopyHigherDefault is CopyOverride, but a default that the source's operator has set becomes an
+	// override if it is higher than the default here.
+	CopyHigherDefault
+	// CopyOrKeep gives the copy the override of its source. Without one, an override here stays.
+	CopyOrKeep
+	// CopyWithRegistry is CopyOrKeep for a mirror that copies schemas, and otherwise NeverCopy.
+	CopyWithRegistry
+	// NeverCopy leaves the setting to the operators of this cluster.
+	NeverCopy
+
+	// The rules for settings of groups.
+
+	// CopyUnlessSet follows the source, unless a client here has set a value.
+	CopyUnlessSet
+	// CopyWithACLs is CopyUnlessSet for a mirror that copies ACLs, and otherwise NeverCopy. It is for
+	// settings that decide who gets to read records.
+	CopyWithACLs
+)
+
+// KeepsOverride reports whether an override of a mirrored topic stays if its source has none.
+func (r MirrorRule) KeepsOverride() bool {
+	return r == CopyOrKeep || r == CopyWithRegistry || r == NeverCopy
+}
+
+// NoSuchSetting is what a mirror reports of a setting that kraftgo lacks, or knows only by its name.
+const NoSuchSetting = "kraftgo does not have this setting"
+
 // Transfer says whether a setting goes along when its topic or group leaves the cluster.
 type Transfer uint8
 

@@ -29,6 +29,8 @@ func formerKeys() []Key {
 		if k.Scope == Broker {
 			k.Dynamic = ClusterWide
 		} else {
+			k.Mirror = NeverCopy
+			k.WhyNotCopied = NoSuchSetting
 			k.Export = Include
 			k.Migration = Omit
 			k.Loss = Harmless

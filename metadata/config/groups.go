@@ -66,6 +66,7 @@ func groupKeys(others []Key) []Key {
 		k.Name, k.Scope, k.Dynamic, k.Synonyms = name, Group, ReadOnly, []Synonym{{ofBroker, 1}}
 		k.Level = max(k.Level, 3) // groups have no settings below this level
 		k.ChangeLevel = changeLevel
+		k.Mirror = CopyUnlessSet
 		k.Export = Include
 		if name == "streams.rack.aware.assignment.tags" {
 			k.Verify = verifyRackTags

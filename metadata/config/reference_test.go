@@ -44,6 +44,7 @@ func TestSettingsReference(t *testing.T) {
 	})
 	page += "\n## Settings that need a restart\n\n" + reference.Entry("A node reads these only when it starts:", strings.Join(staticNames(), ", ")+".")
 	page += "\n## Settings of a topic\n\n" + joinSorted(entriesInForce(config.Topic))
+	page += "\n## Settings of a mirrored topic\n\nUntil its cut-over, a [mirror](mirrors.md#settings-of-topics) applies these rules.\n\n" + mirrorRules()
 	page += "\n## Settings of a group\n\nThe settings of nodes with `min` and `max` in their names narrow these ranges.\n\n" + joinSorted(entriesInForce(config.Group))
 	page += "\n## Settings of a subscription to client metrics\n\n" + joinSorted(entriesInForce(config.ClientMetrics))
 	page += "\n## Accepted, but with no effect\n\nThese are listed by the reason. They are settings of nodes, unless another kind is named.\n\n"
@@ -115,6 +116,28 @@ func entriesInForce(scope config.Scope) map[string]string {
 		entries[k.Name] = reference.Entry(head, k.Doc)
 	}
 	return entries
+}
+
+func mirrorRules() (text string) {
+	for rule, meaning := range [...]string{
+		config.CopyOverride:      "The copy has the source's override, or none",
+		config.CopyValue:         "The copy has the value that is in force at the source, even if that is a default",
+		config.CopyHigherDefault: "The copy has the source's override, or else a default that is set there and higher than here",
+		config.CopyOrKeep:        "The copy has the source's override. Without one, an override here stays",
+		config.CopyWithRegistry:  "With `--registry`, the copy has the source's override. Otherwise, an override here stays",
+		config.NeverCopy:         "The source's value is never copied, and an override here stays",
+	} {
+		var names []string
+		for _, k := range config.All(config.Topic) {
+			if k.Mirror == config.MirrorRule(rule) {
+				names = append(names, code(k.Name))
+			}
+		}
+		if len(names) > 0 {
+			text += reference.Entry(meaning+":", strings.Join(names, ", ")+".")
+		}
+	}
+	return text
 }
 
 func staticNames() (names []string) {

@@ -24,12 +24,6 @@ const (
 	ValidationCountStrict = "count-strict"
 )
 
-// ValidationSettings are the settings of a topic that concern the schemas of its records.
-var ValidationSettings = []string{
-	"schema.validation.key", "schema.validation.value", "confluent.key.schema.validation", "confluent.value.schema.validation",
-	"confluent.key.subject.name.strategy", "confluent.value.subject.name.strategy",
-}
-
 // StrategyPackage is the Java package of the strategies that name the subject of a record.
 const StrategyPackage = "io.confluent.kafka.serializers.subject."
 

@@ -44,13 +44,13 @@ var shareBrokerSettings = []Key{
 
 // shareGroupSettings are those settings of share groups that no broker setting has the default for.
 var shareGroupSettings = []Key{
-	{Name: "share.auto.offset.reset", Type: String, Default: "latest", Verify: verifyOffsetReset, Level: 3, Origin: Kafka, Export: Include, Doc: "Where the group begins in a topic: latest, earliest, or a time ago, such as by_duration:PT1H."},
-	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", OneOf: []string{"read_committed", "read_uncommitted"}, Level: 3, Origin: Kafka, Export: Include, Doc: "With read_committed, the records of aborted and open transactions are not delivered."},
-	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Level: 3, Origin: Kafka, Export: Include, Doc: "Whether a member may renew the lock of a record."},
-	{Name: DeadLetterTopic, Type: String, Verify: verifyDeadLetterTopic, Level: 3, Origin: Kafka, Export: Include, Doc: "The topic that gets a letter for each dead record. Empty: dead records are only counted."},
-	{Name: DeadLettersCopy, Type: Boolean, Default: "false", Level: 3, Origin: Kafka, Export: Include, Doc: "Whether a dead letter has the key, value and headers of its record."},
-	{Name: "kraftgo.share.retry.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Level: 3, Origin: Kraftgo, Export: Include, Doc: "How long a record waits before it is delivered again, in milliseconds."},
-	{Name: "kraftgo.share.retry.max.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Level: 3, Origin: Kraftgo, Export: Include, Doc: "The delay doubles with each delivery, up to so many milliseconds. 0: it stays the same."},
+	{Name: "share.auto.offset.reset", Type: String, Default: "latest", Verify: verifyOffsetReset, Level: 3, Origin: Kafka, Mirror: CopyUnlessSet, Export: Include, Doc: "Where the group begins in a topic: latest, earliest, or a time ago, such as by_duration:PT1H."},
+	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", OneOf: []string{"read_committed", "read_uncommitted"}, Level: 3, Origin: Kafka, Mirror: CopyUnlessSet, Export: Include, Doc: "With read_committed, the records of aborted and open transactions are not delivered."},
+	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Level: 3, Origin: Kafka, Mirror: CopyUnlessSet, Export: Include, Doc: "Whether a member may renew the lock of a record."},
+	{Name: DeadLetterTopic, Type: String, Verify: verifyDeadLetterTopic, Level: 3, Origin: Kafka, Mirror: CopyWithACLs, Export: Include, Doc: "The topic that gets a letter for each dead record. Empty: dead records are only counted."},
+	{Name: DeadLettersCopy, Type: Boolean, Default: "false", Level: 3, Origin: Kafka, Mirror: CopyWithACLs, Export: Include, Doc: "Whether a dead letter has the key, value and headers of its record."},
+	{Name: "kraftgo.share.retry.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Level: 3, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "How long a record waits before it is delivered again, in milliseconds."},
+	{Name: "kraftgo.share.retry.max.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Level: 3, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "The delay doubles with each delivery, up to so many milliseconds. 0: it stays the same."},
 }
 
 var resetDurationForm = regexp.MustCompile(`^by_duration:(?i:P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:[.,]\d{0,9})?)S)?)?)$`)

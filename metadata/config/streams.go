@@ -33,8 +33,8 @@ const WarmupTimeout = "kraftgo.streams.warmup.timeout.ms"
 
 // streamsGroupSettings are the settings of streams groups for which brokers have no default.
 var streamsGroupSettings = []Key{
-	{Name: "streams.assignor.name", Type: String, Default: "sticky", Synonyms: synonym("group.streams.assignors"), Verify: verifyTaskAssignor, Level: 3, ChangeLevel: 4, Origin: Kafka, Export: Include, Doc: "The assignor of the group's tasks. There is only sticky."},
-	{Name: WarmupTimeout, Type: Int, Default: "600000", Min: 0, Max: maxInt, Level: 4, Origin: Kraftgo, Export: Include, Doc: "After how many milliseconds a stateful task moves although its new owner has not caught up."},
+	{Name: "streams.assignor.name", Type: String, Default: "sticky", Synonyms: synonym("group.streams.assignors"), Verify: verifyTaskAssignor, Level: 3, ChangeLevel: 4, Origin: Kafka, Mirror: CopyUnlessSet, Export: Include, Doc: "The assignor of the group's tasks. There is only sticky."},
+	{Name: WarmupTimeout, Type: Int, Default: "600000", Min: 0, Max: maxInt, Level: 4, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "After how many milliseconds a stateful task moves although its new owner has not caught up."},
 }
 
 func verifyTaskAssignor(value string) string {

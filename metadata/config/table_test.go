@@ -18,6 +18,7 @@ func TestTheTableHasNoEmptyCell(t *testing.T) {
 			require("Level", k.Level != 0)
 		}
 		if k.Scope == Topic || k.Scope == Group {
+			require("Mirror", k.Mirror != 0)
 			require("Export", k.Export != 0)
 		}
 		if k.Scope == Topic {
@@ -34,8 +35,23 @@ func TestTheCellsOfATopicSettingAgree(t *testing.T) {
 		if isRefused && k.Migration != Omit {
 			t.Errorf("MirrorMaker would send %s to Kafka, which refuses it; want Migration: Omit", k.Name)
 		}
-		if k.NamesReplicas() && (k.Export != Omit || k.Migration != Omit) {
+		if k.NamesReplicas() && (k.Mirror != NeverCopy || k.Export != Omit || k.Migration != Omit) {
 			t.Errorf("%s leaves the cluster; want it omitted everywhere, since it names brokers", k.Name)
+		}
+		if isReported := k.Mirror == NeverCopy && !k.NamesReplicas(); isReported != (k.WhyNotCopied != "") {
+			t.Errorf("%s has WhyNotCopied %q; want a reason only with NeverCopy, and then unless it is a throttle", k.Name, k.WhyNotCopied)
+		}
+		// A mirror compares the defaults of the two clusters, and names the broker setting to change.
+		if k.Mirror == CopyValue && len(k.Synonyms) == 0 {
+			t.Errorf("%s has CopyValue and no synonym; want a default on brokers", k.Name)
+		}
+	}
+}
+
+func TestMirrorRulesFitTheScope(t *testing.T) {
+	for _, k := range allSettings {
+		if isForGroups := k.Mirror == CopyUnlessSet || k.Mirror == CopyWithACLs; isForGroups != (k.Scope == Group) {
+			t.Errorf("%s setting %s has the mirror rule %d; want one for its scope", k.Scope, k.Name, k.Mirror)
 		}
 	}
 }

@@ -14,9 +14,6 @@ const (
 	RemoteFetchRate = "remote.log.manager.fetch.max.bytes.per.second"
 )
 
-// TieringSettings are the settings of a topic that concern tiered storage.
-var TieringSettings = []string{RemoteStorageEnable, LocalRetentionMs, LocalRetentionBytes, RemoteCopyDisable, RemoteDeleteOnDisable, "remote.copy.lag.ms", "remote.copy.lag.bytes"}
-
 // TurnsTieringOn reports whether a described setting says that its topic is tiered. Brokers have no default for
 // that, so the value is stored with the topic, whichever source they report.
 func TurnsTieringOn(name string, value *string) bool {

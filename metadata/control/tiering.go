@@ -91,8 +91,13 @@ func (s Settings) checkTiering(m *metadata.Image, topic string, own map[string]s
 
 // forgetCopiedTiering removes the settings for tiered storage that mirrors have copied while they had no effect.
 func forgetCopiedTiering(m *metadata.Image) (records []metadata.Record) {
+	// These are the settings that release 0.3 copied, so a new one does not belong here.
+	copied := []string{
+		config.RemoteStorageEnable, config.LocalRetentionMs, config.LocalRetentionBytes, config.RemoteCopyDisable,
+		config.RemoteDeleteOnDisable, "remote.copy.lag.ms", "remote.copy.lag.bytes",
+	}
 	for _, topic := range m.ConfigResources(metadata.ResourceMirroredTopic) {
-		for _, name := range config.TieringSettings {
+		for _, name := range copied {
 			if _, ok := m.Config(topicResource(topic))[name]; ok && MirrorNote(m, topic) != nil {
 				records = append(records, &metadata.ConfigRecord{Resource: topicResource(topic), Name: name})
 			}
