@@ -129,6 +129,11 @@ func (b *Broker) describeResource(r *listen.Request, image *metadata.Image, q me
 				out = append(out, reportedValue(config.DeletionRefusal, refusal.Message))
 			}
 		}
+		if slices.Contains(q.ConfigurationKeys, config.MirroredBy) {
+			if mirror := control.MirrorOf(image, q.ResourceName); mirror != "" {
+				out = append(out, reportedValue(config.MirroredBy, mirror))
+			}
+		}
 		return out, nil
 	case metadata.ResourceBroker:
 		out, refusal := b.describeBroker(image, q.ResourceName, wanted, synonyms, docs)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
@@ -55,6 +56,42 @@ func (c *Client) SettingWarnings(ctx context.Context, kind kmsg.ConfigResourceTy
 		}
 	}
 	return warnings
+}
+
+// MirrorWarnings returns a sentence for each change of a topic that its mirror can undo. It returns
+// none if the brokers do not say that the topic is mirrored.
+func (c *Client) MirrorWarnings(ctx context.Context, r Resource, changes ...SettingChange) (warnings []string) {
+	if r.Type != kmsg.ConfigResourceTypeTopic {
+		return nil
+	}
+	mirror := sync.OnceValue(func() string { return escape.Line(c.reportedMirror(ctx, r.Name)) })
+	for _, change := range changes {
+		k := config.Lookup(config.Topic, change.Name)
+		switch {
+		case k == nil || k.Mirror == config.NeverCopy || mirror() == "":
+		case k.Mirror.KeepsOverride():
+			warnings = append(warnings, fmt.Sprintf("until its cut-over, mirror %s can replace %s if the topic has a value at the source", mirror(), k.Name))
+		default:
+			warnings = append(warnings, fmt.Sprintf("until its cut-over, mirror %s takes %s from the source, and can undo this change; make it at the source", mirror(), k.Name))
+		}
+	}
+	return warnings
+}
+
+// reportedMirror returns the value of [config.MirroredBy], or "". Unlike [Client.MirrorOf], it needs
+// only the permission for the topic's settings.
+func (c *Client) reportedMirror(ctx context.Context, topic string) string {
+	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+	defer cancel()
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	request.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{config.MirroredBy}},
+	}
+	response, err := request.RequestWith(ctx, c.kafka)
+	if err != nil || len(response.Resources) == 0 {
+		return ""
+	}
+	return valuesOf(response.Resources[0])[config.MirroredBy]
 }
 
 // doubtUnit returns a warning if a limit is so low that it was probably meant in a larger unit, or "".

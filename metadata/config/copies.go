@@ -37,6 +37,10 @@ func (r MirrorRule) KeepsOverride() bool {
 	return r == CopyOrKeep || r == CopyWithRegistry || r == NeverCopy
 }
 
+// MirroredBy is the name of a value that brokers return in DescribeConfigs if it is requested by
+// name. It has the mirror that keeps the settings of a topic, if there is one.
+const MirroredBy = "kraftgo.mirrored.by"
+
 // NoSuchSetting is what a mirror reports of a setting that kraftgo lacks, or knows only by its name.
 const NoSuchSetting = "kraftgo does not have this setting"
 

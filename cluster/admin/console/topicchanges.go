@@ -164,6 +164,7 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 		c.notes = []string{"With these settings the brokers may delete records at once, which cannot be put back into the topic." + v.copyAdvice(ctx, name)}
 	}
 	c.notes = append(c.notes, warningNotes(v.cluster.SettingWarnings(ctx, kmsg.ConfigResourceTypeTopic, changes...))...)
+	c.notes = append(c.notes, warningNotes(v.cluster.MirrorWarnings(ctx, topicResource(name), changes...))...)
 	c.Command = v.command("topic alter", []string{name}, flags...)
 	c.apply = func(ctx context.Context) error { return v.cluster.ChangeSettings(ctx, topicResource(name), changes) }
 	answers, err := v.admin.ValidateAlterTopicConfigs(ctx, checked, name)

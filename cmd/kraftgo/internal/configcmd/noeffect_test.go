@@ -31,3 +31,24 @@ func TestSettingsOfEarlierKafkasAreAcceptedAndNamed(t *testing.T) {
 	}
 	q.Want("config set group GROUP streams.assignor.offload.enable=false", 0, "is not honored")
 }
+
+func TestAChangeThatAMirrorCanUndoGetsAWarning(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Must(t, "", "topic", "create", "cards")
+	source := sh.Getenv("KRAFTGO_BOOTSTRAP_SERVER")
+	sh.StartBroker(t, nil)
+	sh.Must(t, "", "mirror", "create", "old", "--from", source)
+	sh.WaitForOutput(t, "cards", "topic", "list")
+	q := &commandtest.Queue{T: t, Shell: sh}
+	q.Want("config set topic cards min.insync.replicas=1", 0, "warning: until its cut-over, mirror old takes min.insync.replicas from the source")
+	q.Want("topic alter cards --config durability=replicated", 0, "warning: until its cut-over, mirror old can replace durability")
+	if out := q.Want("config set topic cards backup.enable=false", 0); strings.Contains(out, "warning") {
+		t.Errorf("a setting that the mirror leaves alone: got %q, want no warning", out)
+	}
+	q.Want("mirror failover old --yes", 0)
+	if out := q.Want("config set topic cards min.insync.replicas=1", 0); strings.Contains(out, "warning") {
+		t.Errorf("a topic that is writable: got %q, want no warning", out)
+	}
+}

@@ -9,7 +9,7 @@ import (
 )
 
 // WithReview calls apply, which makes the changes. If it succeeds, WithReview says which of them can
-// delete records, and which are probably mistakes.
+// delete records, which are probably mistakes, and which a mirror can undo.
 func WithReview(c *cli.Context, s *connection.Session, r operate.Resource, changes []operate.SettingChange, apply func() error) error {
 	losses := s.Cluster.SettingLosses(s.Ctx, r, changes...)
 	if err := apply(); err != nil {
@@ -19,5 +19,6 @@ func WithReview(c *cli.Context, s *connection.Session, r operate.Resource, chang
 		output.PrintNote(c, "note: %s", loss)
 	}
 	output.PrintWarnings(c, s.Cluster.SettingWarnings(s.Ctx, r.Type, changes...))
+	output.PrintWarnings(c, s.Cluster.MirrorWarnings(s.Ctx, r, changes...))
 	return nil
 }
