@@ -135,12 +135,12 @@ func (s *Service) planGroupSettings(m *metadata.Image, d *definition, theirs map
 		}
 		// One value outside of the limits here must not keep the others back, such as the isolation level.
 		for len(records) > before {
-			refusal := s.opts.Settings.CheckGroupLimits(m, resource, records[before:])
+			causes, refusal := s.opts.Settings.GroupLimitViolation(m, resource, records[before:])
 			if refusal == nil {
 				break
 			}
 			i := before + max(slices.IndexFunc(records[before:], func(r metadata.Record) bool {
-				return strings.Contains(refusal.Message, r.(*metadata.ConfigRecord).Name)
+				return slices.Contains(causes, r.(*metadata.ConfigRecord).Name)
 			}), 0)
 			name := records[i].(*metadata.ConfigRecord).Name
 			omit("%s=%s: %s", name, theirs[group][name], refusal.Message)

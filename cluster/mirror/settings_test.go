@@ -40,3 +40,13 @@ func TestTheSourceDoesNotExcludeItsCopyFromTheBackup(t *testing.T) {
 		t.Errorf("the copy gets %v, and the mirror reports %v; want no setting, and that the backup is this cluster's choice", values, omitted)
 	}
 }
+
+func TestAGroupSettingBeyondALimitHereKeepsNoOtherBack(t *testing.T) {
+	m := metadata.NewState().Image().With(&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.MaxLevel})
+	theirs := map[string]map[string]string{"g": {"share.isolation.level": "read_committed", "share.record.lock.duration.ms": "600000"}}
+	records, omitted := new(Service).planGroupSettings(m, &definition{}, theirs)
+	copied := m.With(records...).Config(metadata.Resource{Type: metadata.ResourceGroup, Name: "g"})
+	if len(copied) != 1 || copied["share.isolation.level"] != "read_committed" || len(omitted) != 1 {
+		t.Errorf("the group gets %v, and the mirror reports %v; want only the isolation level, and a report of the lock", copied, omitted)
+	}
+}

@@ -31,6 +31,13 @@ func (s Settings) CheckGroupLimits(m *metadata.Image, r metadata.Resource, recor
 	if r.Type != metadata.ResourceGroup || len(records) == 0 {
 		return nil
 	}
+	_, refusal := s.GroupLimitViolation(m, r, records)
+	return refusal
+}
+
+// GroupLimitViolation is [Settings.CheckGroupLimits] for a group. With a refusal, it returns the names
+// of the group's settings that cause it.
+func (s Settings) GroupLimitViolation(m *metadata.Image, r metadata.Resource, records []metadata.Record) (names []string, _ *Refusal) {
 	after := m.With(records...)
 	number := func(name string) int64 {
 		return mustInt(s.GroupValues(after, r.Name, config.Lookup(config.Group, name))[0].Value)
@@ -44,14 +51,14 @@ func (s Settings) CheckGroupLimits(m *metadata.Image, r metadata.Resource, recor
 				if n < low {
 					limit = "group." + kind + ".min." + rest
 				}
-				return refuse(wire.ErrInvalidConfig, "%s must be in the range %d to %d inclusive. The broker setting %s changes this limit.", c.Name, low, high, limit)
+				return []string{c.Name}, refuse(wire.ErrInvalidConfig, "%s must be in the range %d to %d inclusive. The broker setting %s changes this limit.", c.Name, low, high, limit)
 			}
 		}
 		if limit := oneSidedLimits[c.Name]; limit != "" && c.Value != nil {
 			if n, bound := number(c.Name), s.Int(m, limit); strings.Contains(limit, ".max.") && n > bound {
-				return refuse(wire.ErrInvalidConfig, "%s must be less than or equal to %d. The broker setting %s changes this limit.", c.Name, bound, limit)
+				return []string{c.Name}, refuse(wire.ErrInvalidConfig, "%s must be less than or equal to %d. The broker setting %s changes this limit.", c.Name, bound, limit)
 			} else if strings.Contains(limit, ".min.") && n < bound {
-				return refuse(wire.ErrInvalidConfig, "%s must be greater than or equal to %d. The broker setting %s changes this limit.", c.Name, bound, limit)
+				return []string{c.Name}, refuse(wire.ErrInvalidConfig, "%s must be greater than or equal to %d. The broker setting %s changes this limit.", c.Name, bound, limit)
 			}
 		}
 	}
@@ -59,14 +66,14 @@ func (s Settings) CheckGroupLimits(m *metadata.Image, r metadata.Resource, recor
 		session, heartbeat := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
 		isChosenByBroker := s.GroupValues(after, r.Name, config.Lookup(config.Group, heartbeat))[0].Source == SourceDefault
 		if !isChosenByBroker && number(session) <= number(heartbeat) {
-			return refuse(wire.ErrInvalidConfig, "%s must be greater than %s", session, heartbeat)
+			return []string{session, heartbeat}, refuse(wire.ErrInvalidConfig, "%s must be greater than %s", session, heartbeat)
 		}
 	}
 	const delay, maxDelay = "kraftgo.share.retry.delay.ms", "kraftgo.share.retry.max.delay.ms"
 	if number(maxDelay) > 0 && number(maxDelay) < number(delay) {
-		return refuse(wire.ErrInvalidConfig, "%s must be 0, or at least %s, which is %d", maxDelay, delay, number(delay))
+		return []string{maxDelay, delay}, refuse(wire.ErrInvalidConfig, "%s must be 0, or at least %s, which is %d", maxDelay, delay, number(delay))
 	}
-	return nil
+	return nil, nil
 }
 
 // limitedSettings has, for each of groupKinds, the settings for which brokers have a lowest and a highest value.
