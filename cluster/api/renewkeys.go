@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -104,9 +105,9 @@ func (b *Broker) renewKeys(r *listen.Request, broker string, settings []control.
 			b.Audit.loggerFor(eventDenials).Info("wrong password for keys", append(authorDetails(r.Caller()), "broker", broker, "setting", name)...)
 		}
 		if !isKnown {
-			const text = "Cannot update these configs dynamically: Set(%s). It is not the value of a listener with TLS on this broker. " +
+			const advice = ". It is not the value of a listener with TLS on this broker. " +
 				"Write new keys to the files that the broker has, or restart it with other settings."
-			return &control.Refusal{Code: wire.ErrInvalidRequest, Message: fmt.Sprintf(text, s.Name)}
+			return &control.Refusal{Code: wire.ErrInvalidRequest, Message: config.NotDynamicMessage(s.Name) + advice}
 		}
 	}
 	if validateOnly {

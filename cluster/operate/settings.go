@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -165,8 +164,10 @@ func (c *Client) ChangeSettings(ctx context.Context, r Resource, changes []Setti
 	}
 	for _, answer := range response.Resources {
 		err := wrapCode(doing, answer.ErrorCode, answer.ErrorMessage)
-		if err != nil && answer.ErrorMessage != nil && strings.HasPrefix(*answer.ErrorMessage, notDynamic) && !strings.Contains(*answer.ErrorMessage, LevelFeature) {
-			return refuse("%w. %s", err, c.adviseOnStaticSetting(ctx, *answer.ErrorMessage))
+		if err != nil && answer.ErrorMessage != nil {
+			if k, needsRestart := config.ParseNotDynamic(*answer.ErrorMessage); needsRestart {
+				return refuse("%w. %s", err, c.adviseOnStaticSetting(ctx, k))
+			}
 		}
 		if err != nil {
 			return err
@@ -175,18 +176,12 @@ func (c *Client) ChangeSettings(ctx context.Context, r Resource, changes []Setti
 	return nil
 }
 
-// notDynamic is the beginning of the message with which a broker refuses to change a setting while
-// it runs. Brokers of Apache Kafka send the same text. The error code alone does not say this,
-// since it is also sent for other reasons.
-const notDynamic = "Cannot update these configs dynamically"
-
-// adviseOnStaticSetting returns the next step after a message that begins with notDynamic.
-func (c *Client) adviseOnStaticSetting(ctx context.Context, message string) string {
-	name := strings.TrimSuffix(strings.TrimPrefix(message, notDynamic+": Set("), ")")
-	if k := config.Lookup(config.Broker, name); k != nil && k.Support != config.InForce {
+// adviseOnStaticSetting returns the next step for a setting that needs a restart. k is nil if it is not known.
+func (c *Client) adviseOnStaticSetting(ctx context.Context, k *config.Key) string {
+	if k != nil && k.Support != config.InForce {
 		// In Apache Kafka, the setting has an effect.
 		if features, err := c.Features(ctx); err == nil && features.Feature(LevelFeature) != nil {
-			return fmt.Sprintf("Leave %s out, since it has no effect in kraftgo: %s", name, k.Reason)
+			return fmt.Sprintf("Leave %s out, since it has no effect in kraftgo: %s", k.Name, k.Reason)
 		}
 	}
 	return "A broker reads these settings only when it starts: change them in its settings file or command line, and start it again"

@@ -123,7 +123,7 @@ func guardProtection(m *metadata.Image, r metadata.Resource, name string, value 
 		return false, nil
 	}
 	if value == nil || config.Lookup(config.Broker, name).Canonical(*value) != present {
-		refusal = refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s)", name)
+		refusal = refuse(wire.ErrInvalidRequest, "%s", config.NotDynamicMessage(name))
 	}
 	return true, refusal
 }

@@ -277,10 +277,10 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 		return nil
 	}
 	if k.Dynamic == config.ReadOnly {
-		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s)", name)
+		return refuse(wire.ErrInvalidRequest, "%s", config.NotDynamicMessage(name))
 	}
 	if m.Level() < k.ChangeLevel {
-		return refuse(wire.ErrInvalidRequest, "Cannot update these configs dynamically: Set(%s): %v", name, &metadata.LevelTooLowError{Needs: k.ChangeLevel, Finalized: m.Level()})
+		return refuse(wire.ErrInvalidRequest, "%s", config.NotDynamicYetMessage(name, &metadata.LevelTooLowError{Needs: k.ChangeLevel, Finalized: m.Level()}))
 	}
 	if k.Dynamic == config.OneBroker && r.Name == "" {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: [%s]", name)
