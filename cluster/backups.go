@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/backup"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -90,7 +90,7 @@ func (b *backups) awaitRestore(n *Node) error {
 func (b *backups) open(n *Node, handlers *api.Broker) {
 	s := backup.New(backupNode(n), n.partitions.manager, n.last.Present())
 	handlers.Backup = backupHandlers{s}
-	n.metrics.AddBackupMetrics(s.Status)
+	publish(n, problems.Backup, s.Status)
 	b.openTiering(n, s)
 	b.service.Store(s)
 	n.run.background.Go(func() { s.Run(n.run.ctx) })
@@ -98,11 +98,6 @@ func (b *backups) open(n *Node, handlers *api.Broker) {
 
 // backupHandlers implements [api.Backup].
 type backupHandlers struct{ *backup.Service }
-
-func (h backupHandlers) StatusText() string {
-	text, _ := json.Marshal(h.Status()) // never fails for this type
-	return string(text)
-}
 
 func (h backupHandlers) ServeClient(ctx context.Context, request string, by api.BackupCaller) (string, error) {
 	return h.Service.ServeClient(ctx, request, backup.Caller(by))

@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/protection"
 	"github.com/kraftgo/kraftgo/cluster/security/quota"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -65,9 +66,9 @@ func (n *Node) serve() error {
 		return err
 	}
 	n.clients.handlers.Audit = audit
-	n.clients.handlers.Connections = n.clients.connectionStatus
 	n.clients.handlers.LogQueue = n.logQueue
-	n.metrics.AddLogOutputMetrics(n.clients.handlers.LogOutput)
+	publish(n, problems.LogOutput, n.clients.handlers.LogOutput)
+	publish(n, problems.Notes, n.clients.handlers.ReportNotes)
 	n.metrics.AddQuotaMetrics(n.clients.handlers.QuotaUsage)
 	n.metrics.AddRackMetrics(n.clients.handlers.RackTraffic.Replication.Load, n.clients.handlers.RackTraffic.Consumers.Load)
 	authorizer, err := api.NewAuthorizer(n.clients.handlers.Settings, n.metadata.Image(), n.log, audit)
@@ -83,8 +84,6 @@ func (n *Node) serve() error {
 		n.run.background.Go(func() { n.security.RestoreProtection(n.controlPlane.controller, n.clients.handlers.Settings) })
 	}
 	n.metrics.AddHealthMetrics(func() int { return len(allNotes.Unreadable(n.metadata.Image())) }, n.clients.handlers.HasLostProtection)
-	n.clients.handlers.RoomStatus = n.partitions.rooms.Status
-	n.clients.handlers.SpeedStatus = selfCheck{n}.status
 	n.clients.handlers.Clients = tracking.NewTracker(time.Now)
 	n.run.background.Go(func() { n.clients.handlers.Clients.Run(n.run.ctx) })
 	n.openBounds(n.clients.handlers)
@@ -132,10 +131,10 @@ func (n *Node) newHandlers() *api.Broker {
 		CatchUp:       newSharedCatchUp(n.catchUpMetadata).wait,
 		Settings:      control.Settings{Broker: n.settings.Broker, Static: n.staticInForce(), Kept: n.settings.Kept},
 		Partitions:    n.partitions.manager, Disk: n.partitions.storage.Set, Groups: n.coordinators.groups, Transactions: n.coordinators.transactions,
-		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now, AgreedTime: n.clock.Now, ClockStatus: timekeeper{n}.status, Duties: n.duties,
+		Metrics: n.metrics, Faults: api.NewFaults(n.log, time.Now), Quotas: api.NewQuotas(), Now: time.Now, AgreedTime: n.clock.Now, Reports: n.reports,
 		Sessions: n.clients.sessions, GroupMemory: listen.NewBudget(groupMemory(memory.Limit())), MaxFetchPartitions: maxSessionPartitions(memory.Limit()) / 4,
 		Bucket: n.partitions.bucket, Rack: n.dir.Rack,
-		Followers: followers, LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Certificates: n.security.Certificates, Keys: n.security.Keys,
+		Followers: followers, LogLevel: n.config.LogLevel, Measure: (&nodeMeasurer{node: n}).report, Keys: n.security.Keys,
 	}
 }
 

@@ -16,7 +16,6 @@ const shortageLogInterval = 10 * time.Second
 // shareDescriptors gives clients the file descriptors that the node leaves over, and makes the
 // node's files wait for one if there is none all the same.
 func (n *Node) shareDescriptors() {
-	n.metrics.AddConnectionLimitMetrics(n.clients.connectionStatus)
 	if n.testHooks.Dial != nil {
 		return // a simulated network takes no descriptors
 	}

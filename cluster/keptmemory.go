@@ -8,6 +8,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -22,7 +23,8 @@ func (n *Node) openBounds(handlers *api.Broker) {
 	})
 	handlers.Bounds = ledger
 	n.clients.bounds.Store(ledger)
-	n.metrics.AddMemoryMetrics(ledger)
+	n.metrics.LimitSeries(ledger)
+	publish(n, problems.Memory, ledger.Statuses)
 	n.run.background.Go(func() { ledger.Run(n.run.ctx) })
 }
 

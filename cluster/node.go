@@ -25,6 +25,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/logqueue"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/protection"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/feed"
@@ -54,6 +55,7 @@ type Node struct {
 	sockets  sockets.Sockets
 	security *protection.Security
 	metrics  *metrics.Metrics
+	reports  map[*problems.Report]func() any // see publish
 	admin    *admin.Server
 
 	metadata     *feed.LocalCopy
@@ -127,6 +129,7 @@ func newNode(c Config, testHooks hooks.Hooks) *Node {
 	n := &Node{config: c, log: c.Log, endLog: func() {}, testHooks: testHooks, run: newRunState(c.Log), clock: clock.New(testHooks.ClockError)}
 	n.duties = duty.NewBoard()
 	n.meter = vitals.NewMeter()
+	n.reports = map[*problems.Report]func() any{}
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
 	n.partitions.rooms = disks.NewRooms(c.Temporary, testHooks.MeasureRoom)

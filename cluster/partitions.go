@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/placement"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -242,9 +243,9 @@ func (n *Node) watchPartitions(p *placement.Placement) {
 	})
 	n.metrics.AddQuorumMetrics(selfCheck{n}.quorumState)
 	n.metrics.AddElectionMetrics(p.Elections)
-	n.metrics.AddRoomMetrics(n.partitions.rooms.Status)
-	n.metrics.AddDutyMetrics(n.duties)
-	n.metrics.AddClockMetrics(timekeeper{n}.status)
+	publish(n, problems.Room, n.partitions.rooms.Status)
+	publish(n, problems.Duties, n.duties.Statuses)
+	publish(n, problems.Clock, timekeeper{n}.status)
 	selfCheck{n}.start()
 	n.admin.HandleDebug("/debug/replicas", func(*http.Request) (any, error) { return n.partitions.manager.Describe(), nil })
 }

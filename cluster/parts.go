@@ -92,6 +92,7 @@ func (p parts) useSockets(s sockets.Sockets, adminSocket net.Listener) {
 	n.sockets = s
 	n.dir.Addresses = map[string]string{"internal": s.InternalAddr, "gossip": s.GossipAddr}
 	n.metrics = metrics.New(api.Keys())
+	n.publishListeners()
 	n.admin = admin.Serve(adminSocket, n.metrics.Registry, n.log, admin.Protection{})
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -23,7 +24,8 @@ func (c selfCheck) start() {
 	n := c.n
 	n.run.background.Go(func() { n.meter.Run(n.run.ctx, c.onlineDirs) })
 	n.run.background.Go(func() { n.meter.RunLink(n.run.ctx, n.dir.Broker, n.metadata.Image, n.connections.client.PingLink) })
-	n.metrics.AddSpeedMetrics(c.status, c.countAside)
+	publish(n, problems.Speed, c.status)
+	n.metrics.AddSetAsideMetric(c.countAside)
 }
 
 func (c selfCheck) onlineDirs() (paths []string) {

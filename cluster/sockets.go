@@ -56,9 +56,7 @@ func (n *Node) bindSockets() (err error) {
 	if err != nil {
 		return errors.Join(n.last.WithLastFlags(err), socket.Close())
 	}
-	for _, read := range n.security.Certificates {
-		n.metrics.AddCertificateMetrics(read)
-	}
+	n.publishListeners()
 	adminLogin.Hosts = n.security.Hosts
 	n.shareDescriptors()
 	n.admin = admin.Serve(n.clients.limits.LimitHTTP("admin", socket), n.metrics.Registry, n.log, adminLogin)

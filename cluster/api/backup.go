@@ -19,8 +19,6 @@ type BackupCaller struct {
 
 // Backup is the backup of the cluster, as this broker has it.
 type Backup interface {
-	// StatusText returns the value of the setting "kraftgo.backup".
-	StatusText() string
 	// ServeClient serves a request on the controller. Request and response are JSON.
 	ServeClient(ctx context.Context, request string, by BackupCaller) (response string, err error)
 	// NoteDeletions returns the records by which topics can be undeleted. They are committed with the deletion.

@@ -1,10 +1,8 @@
 package api
 
 import (
-	"encoding/json"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
@@ -125,17 +123,4 @@ func (b *Broker) admitFirstUses(r *listen.Request, image *metadata.Image, topics
 		return topics
 	}
 	return slices.DeleteFunc(topics, func(name string) bool { return !control.InternalTopic(name) })
-}
-
-// describeBounds returns the value of [bounds.StatusSetting]. The addresses and users need the right
-// that the list of clients needs.
-func (b *Broker) describeBounds(r *listen.Request) string {
-	statuses := b.Bounds.Statuses()
-	if !b.mayClusterQuietly(r, auth.Describe) {
-		for i := range statuses {
-			statuses[i].Top = nil
-		}
-	}
-	text, _ := json.Marshal(statuses) // it has only numbers and strings
-	return string(text)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/logqueue"
-	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/registry"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cluster/settings"
@@ -28,7 +28,6 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -39,8 +38,8 @@ import (
 type Broker struct {
 	ID    wire.BrokerID
 	Build string // version and commit of this kraftgo
-	// Certificates has a function for each listener with TLS, which returns its present certificate.
-	Certificates []func() measure.Certificate
+	// Reports has a function for each report that this broker returns. Each call makes a new value.
+	Reports map[*problems.Report]func() any
 	// Keys has the keys of each listener with TLS, by its name.
 	Keys map[string]*tlskeys.ListenerKeys
 	// Measure measures this node, and returns a [measure.Report] as JSON; nil: it is not possible.
@@ -77,17 +76,12 @@ type Broker struct {
 	LogLevel           *slog.LevelVar // of this process; nil: it cannot be changed
 	Authorizer         *Authorizer    // decides what clients may do; nil: they may do everything
 	// AgreedTime returns the time by which records are stamped and checked; nil: Now.
-	AgreedTime  func() (now time.Time, isAgreed bool)
-	ClockStatus func() measure.ClockStatus // nil: it is not reported
-	Connections func() measure.Connections // nil: they are not reported
-	Duties      *duty.Board                // nil: they are not reported
+	AgreedTime func() (now time.Time, isAgreed bool)
 	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
 	HasLostProtection func() bool
-	Backup            Backup                     // nil: requests about the backup are ignored, as Kafka does
-	RoomStatus        func() []measure.Room      // nil: it is not reported
-	SpeedStatus       func() measure.SpeedStatus // nil: it is not reported
-	Notes             notebook.Set               // those that are reported and repaired if they cannot be read
-	Registry          *registry.Service          // nil: requests to the schema registry are ignored, and no topic may validate records
+	Backup            Backup            // nil: requests about the backup are ignored, as Kafka does
+	Notes             notebook.Set      // those that are reported and repaired if they cannot be read
+	Registry          *registry.Service // nil: requests to the schema registry are ignored, and no topic may validate records
 	// Alive reports whether this broker has a session with the controller, see
 	// [lifecycle.Agent.Alive].
 	Alive func() bool

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"math"
 
 	"github.com/kraftgo/kraftgo/wire"
@@ -36,9 +35,3 @@ func (s stamp) widenLimits(beforeMs, afterMs int64) (int64, int64) {
 // tokenTime returns the time from which the life of a delegation token counts. It is the earlier one
 // of the cluster's time and this broker's, so that no wrong clock makes that life longer.
 func (b *Broker) tokenTime() int64 { return min(int64(b.stamp().at), b.Now().UnixMilli()) }
-
-// describeClock returns the value of [measure.ClockStatusSetting].
-func (b *Broker) describeClock() string {
-	text, _ := json.Marshal(b.ClockStatus()) // it has only a number and flags
-	return string(text)
-}

@@ -7,15 +7,13 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
-	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -204,42 +202,15 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 	if slices.Contains(names, measure.ReportSetting) && b.Measure != nil {
 		add(measure.ReportSetting, b.Measure())
 	}
-	if slices.Contains(names, config.BackupStatus) && b.Backup != nil {
-		add(config.BackupStatus, b.Backup.StatusText())
-	}
-	if slices.Contains(names, notebook.ReportSetting) {
-		add(notebook.ReportSetting, b.describeNotes())
-	}
-	if slices.Contains(names, bounds.StatusSetting) && b.Bounds != nil {
-		add(bounds.StatusSetting, b.describeBounds(r))
-	}
-	if slices.Contains(names, measure.RoomSetting) && b.RoomStatus != nil {
-		text, _ := json.Marshal(b.RoomStatus()) // it has only numbers and text
-		add(measure.RoomSetting, string(text))
-	}
-	if slices.Contains(names, measure.LogOutputSetting) {
-		add(measure.LogOutputSetting, b.describeLogOutput())
-	}
-	if slices.Contains(names, measure.SpeedStatusSetting) && b.SpeedStatus != nil {
-		text, _ := json.Marshal(b.SpeedStatus()) // it has only numbers and text
-		add(measure.SpeedStatusSetting, string(text))
-	}
-	if slices.Contains(names, measure.ConnectionsSetting) && b.Connections != nil {
-		add(measure.ConnectionsSetting, b.describeConnections(r))
-	}
-	if slices.Contains(names, measure.CertificatesSetting) {
-		add(measure.CertificatesSetting, b.describeCertificates())
-	}
-	if slices.Contains(names, measure.ClockStatusSetting) && b.ClockStatus != nil {
-		add(measure.ClockStatusSetting, b.describeClock())
+	for _, report := range problems.Reports {
+		if read := b.Reports[report]; read != nil && slices.Contains(names, report.Setting) {
+			add(report.Setting, b.describeReport(r, read()))
+		}
 	}
 	if slices.Contains(names, measure.RackTrafficSetting) && b.Bucket != nil {
 		t := measure.RackTraffic{Replication: b.RackTraffic.Replication.Load(), Bucket: b.Bucket.Status().UploadedBytes, Consumers: b.RackTraffic.Consumers.Load()}
 		text, _ := json.Marshal(t) // it has only numbers
 		add(measure.RackTrafficSetting, string(text))
-	}
-	if slices.Contains(names, duty.StatusSetting) && b.Duties != nil {
-		add(duty.StatusSetting, b.describeDuties(r))
 	}
 	if slices.Contains(names, measure.ClockSetting) { // last, so that the time is read just before the response is sent
 		add(measure.ClockSetting, strconv.FormatInt(b.Now().UnixMicro(), 10))

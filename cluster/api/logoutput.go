@@ -1,8 +1,6 @@
 package api
 
 import (
-	"encoding/json"
-
 	"github.com/kraftgo/kraftgo/cluster/logqueue"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 )
@@ -25,10 +23,4 @@ func logFlowOf(s logqueue.Status) measure.LogFlow {
 		flow.Failure = s.Failure.Error()
 	}
 	return flow
-}
-
-// describeLogOutput returns the value of [measure.LogOutputSetting].
-func (b *Broker) describeLogOutput() string {
-	text, _ := json.Marshal(b.LogOutput()) // it has only numbers and strings
-	return string(text)
 }

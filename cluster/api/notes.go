@@ -1,8 +1,6 @@
 package api
 
 import (
-	"encoding/json"
-
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -14,15 +12,14 @@ import (
 // maxReportedNotes keeps the report below the 32 KiB of a string. Further notes show when these are repaired.
 const maxReportedNotes = 10
 
-// describeNotes returns the value of [notebook.ReportSetting].
-func (b *Broker) describeNotes() string {
+// ReportNotes returns the notes in the metadata that this broker cannot read.
+func (b *Broker) ReportNotes() []notebook.Report {
 	unreadable := b.Notes.Unreadable(b.Controller.Image())
 	reports := []notebook.Report{}
 	for _, e := range unreadable[:min(len(unreadable), maxReportedNotes)] {
 		reports = append(reports, e.Report())
 	}
-	text, _ := json.Marshal(reports) // it has only texts
-	return string(text)
+	return reports
 }
 
 // repairNote plans a client's repair of an unreadable note. That needs the right to alter the

@@ -79,9 +79,6 @@ func (c *Client) EnableBalancer(ctx context.Context, on bool) error {
 	return c.ChangeSettings(ctx, Resource{Type: kmsg.ConfigResourceTypeBroker}, []SettingChange{{Name: "cluster.balance.enable", Value: new(strconv.FormatBool(on))}})
 }
 
-// Balancing is the kind of the notes about the balancer.
-const Balancing ProblemKind = "balancing"
-
 // notes returns what the health of the cluster says about the balancer, which may be nil.
 func (b *Balancer) notes() (out []Problem) {
 	if b == nil {

@@ -25,35 +25,6 @@ type Health struct {
 // Healthy reports whether Problems is empty.
 func (h Health) Healthy() bool { return len(h.Problems) == 0 }
 
-// The kinds of problems.
-const (
-	BrokerFenced              ProblemKind = "broker-fenced"
-	BrokerUnreachable         ProblemKind = "broker-unreachable"
-	LogDirFailed              ProblemKind = "log-dir-failed"
-	PartitionsFaulty          ProblemKind = "partitions-faulty"           // clients cannot write them, or cannot read them; a broker reports the reason
-	PartitionsUncleanable     ProblemKind = "partitions-uncleanable"      // a broker cannot compact them
-	PartitionsLeaderless      ProblemKind = "partitions-leaderless"       // clients can neither write them nor read them
-	PartitionsUnderReplicated ProblemKind = "partitions-under-replicated" // not all replicas are in sync; those that are being added do not count
-	PartitionsUnderMinISR     ProblemKind = "partitions-under-min-isr"    // fewer replicas are in sync than min.insync.replicas
-	ControllerMissing         ProblemKind = "controller-missing"
-	QuorumUnknown             ProblemKind = "quorum-unknown"
-	VotersMissing             ProblemKind = "voters-missing" // fewer than three nodes vote, although there are at least three brokers
-	VotersDown                ProblemKind = "voters-down"    // if one more voter fails, nothing can be changed in the cluster
-)
-
-// The kinds of notes.
-const (
-	BrokerCordoned   ProblemKind = "broker-cordoned"
-	BrokerRemoved    ProblemKind = "broker-removed" // and replicas are still assigned to it
-	DiskAlmostFull   ProblemKind = "disk-almost-full"
-	PartitionsMoving ProblemKind = "partitions-moving"
-	RemovalDelayed   ProblemKind = "removal-delayed" // tombstones and markers stay, since a broker has not compacted its replicas
-	SingleVoter      ProblemKind = "single-voter"
-	TopicsHidden     ProblemKind = "topics-hidden" // this client is not allowed to see all topics
-	UpgradePending   ProblemKind = "upgrade-pending"
-	VersionsDiffer   ProblemKind = "versions-differ"
-)
-
 // Health requests the state of the brokers and of the metadata quorum, and returns the faults and
 // notes that follow from this state. What it could not find out is in notes of the kind [NotChecked].
 func (c *Client) Health(ctx context.Context) (Health, error) {

@@ -8,10 +8,6 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
-// ReplicasSetAside is a note: a broker keeps files of replicas that it does not use. It is no problem,
-// since it lasts until an operator acts, and rolling restarts wait for a healthy cluster.
-const ReplicasSetAside ProblemKind = "replicas-set-aside"
-
 func asideNotice(broker int32, r measure.Room) Problem {
 	return Problem{
 		Kind: ReplicasSetAside, Severity: Note, Broker: broker,

@@ -7,21 +7,12 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
-// The kinds of problems and notes about the backup.
-const (
-	BackupFailing   ProblemKind = "backup-failing"
-	BackupDamaged   ProblemKind = "backup-damaged"
-	BackupHeld      ProblemKind = "backup-held-by-mark"
-	BackupNotSwept  ProblemKind = "backup-not-swept"
-	TieringBehind   ProblemKind = "tiering-behind"
-	PausedByRestore ProblemKind = "paused-by-restore"
-
-	RestoredWithoutBackup ProblemKind = "restored-without-backup"
-)
+func init() { assessWith(problems.Backup, (*Health).assessBackup) }
 
 // laterBackupReports is how long the other brokers may take after the first has reported the backup.
 // A broker that hangs must not hold up the deletion of a topic.

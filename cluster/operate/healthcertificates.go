@@ -7,17 +7,10 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 )
 
-// The kinds of problems with the certificates of listeners.
-const (
-	CertificateExpiring ProblemKind = "certificate-expiring" // a note, since some authorities issue certificates for a few days only
-	CertificateExpired  ProblemKind = "certificate-expired"
-	CertificateRefused  ProblemKind = "certificate-refused" // changed key files cannot be used
-)
-
-// certificateNotice is how long before its expiry a certificate gets a note.
-const certificateNotice = 30 * 24 * time.Hour
+func init() { assessWith(problems.Certificates, (*Health).assessCertificates) }
 
 // assessCertificates adds what is wrong with the certificates of the brokers.
 func (h *Health) assessCertificates(byBroker map[int32][]measure.Certificate) {
@@ -44,7 +37,7 @@ func (h *Health) assessCertificate(broker int32, c measure.Certificate, now time
 	case left < 0:
 		h.add(Problem{Kind: CertificateExpired, Severity: Warning, Broker: broker, Next: howToReplace,
 			Text: fmt.Sprintf("%s has expired on %s: clients refuse new connections", which, when)})
-	case left < certificateNotice:
+	case problems.Crosses(CertificateExpiring, left.Hours()/24):
 		h.add(Problem{Kind: CertificateExpiring, Severity: Note, Broker: broker, Next: howToReplace,
 			Text: fmt.Sprintf("%s expires on %s", which, when)})
 	}

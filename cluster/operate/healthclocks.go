@@ -8,13 +8,10 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 )
 
-// The kinds of problems with clocks.
-const (
-	ClockFarOff   ProblemKind = "clock-far-off"   // a broker's clock differs from the time that most nodes agree on
-	TimeNotAgreed ProblemKind = "time-not-agreed" // deletion by age waits
-)
+func init() { assessWith(problems.Clock, (*Health).assessClocks) }
 
 // assessClocks must follow the assessments of disks, whose advice it corrects.
 func (h *Health) assessClocks(byBroker map[int32]measure.ClockStatus) {

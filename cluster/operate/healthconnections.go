@@ -6,18 +6,11 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
-// The kinds of problems and notes about connections and open files.
-const (
-	ConnectionsNearLimit ProblemKind = "connections-near-limit" // a note: four fifths of a limit are used
-	ConnectionsAtLimit   ProblemKind = "connections-at-limit"   // connections are refused or closed
-	FilesUsedUp          ProblemKind = "files-used-up"          // the node's files wait for a descriptor
-)
-
-// nearConnectionLimit is the part of a limit from which its use is reported.
-const nearConnectionLimit = 0.8
+func init() { assessWith(problems.Connections, (*Health).assessConnections) }
 
 const raiseFileLimit = "raise the node's limit of open files: LimitNOFILE= in the unit of systemd, or --ulimit nofile= of a container"
 
@@ -30,7 +23,7 @@ func (h *Health) assessConnections(byBroker map[int32]measure.Connections) {
 		}
 		h.assessCrowds(id, byBroker[id])
 		for _, use := range byBroker[id].Uses {
-			if use.Ratio() >= nearConnectionLimit {
+			if problems.Crosses(ConnectionsNearLimit, use.Ratio()) {
 				h.add(connectionProblem(id, use))
 			}
 		}

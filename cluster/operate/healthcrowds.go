@@ -8,12 +8,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
-// The kinds of notes about clients that are served, but more slowly.
-const (
-	ClientsWait         ProblemKind = "clients-wait"           // for a TLS handshake or a large Metadata response
-	FetchSessionsFillUp ProblemKind = "fetch-sessions-fill-up" // four fifths of their cache are used
-)
-
 func (h *Health) assessCrowds(broker int32, c measure.Connections) {
 	if c.Waiting != nil {
 		h.add(Problem{Kind: ClientsWait, Severity: Note, Broker: broker, Why: describeCrowd(c.Waiting),

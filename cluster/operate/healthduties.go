@@ -5,15 +5,12 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
-// The kinds of problems with the background duties of brokers.
-const (
-	DutyFailing ProblemKind = "duty-failing"
-	DutyOverdue ProblemKind = "duty-overdue" // it has work, and makes no progress
-)
+func init() { assessWith(problems.Duties, (*Health).assessDuties) }
 
 // closerReports has, by duty, the kinds that tell its failure in more detail.
 var closerReports = map[string][]ProblemKind{

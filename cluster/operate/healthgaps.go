@@ -17,9 +17,6 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
-// NotChecked is a note about something that [Client.Health] could not find out.
-const NotChecked ProblemKind = "not-checked"
-
 const whyQuorumIsHidden = "the user of this client may not describe the cluster"
 
 // IsDenial reports whether a problem is no fault of the cluster: the user lacks the permission to

@@ -7,9 +7,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
-// TierGivenUp is a note: records of a tiered partition are only in old points, and go with these.
-const TierGivenUp ProblemKind = "tier-given-up"
-
 func (h *Health) assessGivenUp(list []backupstatus.GivenUp) {
 	if len(list) == 0 {
 		return

@@ -8,15 +8,6 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
-// The kinds of notes about protective settings that the starts of brokers have omitted.
-const (
-	// SettingKeptByCluster is a note: the cluster keeps the value, also for new nodes.
-	SettingKeptByCluster ProblemKind = "setting-kept-by-cluster"
-	// SettingKeptByNode is a note with the severity Warning: only data directories keep the value.
-	// It is no problem, since the rolling restart that mends it waits for a healthy cluster.
-	SettingKeptByNode ProblemKind = "setting-kept-by-node"
-)
-
 // assessOmittedSettings adds a note for each setting that is in force although starts omit it.
 func (h *Health) assessOmittedSettings(s *Survey) {
 	for _, p := range config.Protectives {

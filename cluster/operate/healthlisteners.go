@@ -10,11 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// ListenerMissing is a broker that is in the cluster, but lacks the listener through which this client
-// is connected, as while a listener is added or taken away. It is a problem if the broker leads
-// partitions, and otherwise a note.
-const ListenerMissing ProblemKind = "listener-missing"
-
 // brokersWithoutListener returns the brokers that are not listed although they are registered: they
 // are in sync for a partition, or in the quorum. Brokers list only those with the client's listener.
 func (s *Survey) brokersWithoutListener() map[int32]bool {

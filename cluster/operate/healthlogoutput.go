@@ -4,19 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 )
 
-// The kinds of problems and notes about the lines that nodes log.
-const (
-	LogOutputBlocked ProblemKind = "log-output-blocked" // lines wait for the node's log, or for its audit log
-	LogOutputFailing ProblemKind = "log-output-failing" // a note: the last line could not be written
-)
-
-// maxLogDelay is how long a line may wait. A collector that restarts takes less.
-const maxLogDelay = 5 * time.Second
+func init() { assessWith(problems.LogOutput, (*Health).assessLogOutputs) }
 
 // assessLogOutputs adds what is wrong with the logs that brokers write about their work.
 func (h *Health) assessLogOutputs(byBroker map[int32]measure.LogOutput) {
@@ -36,7 +29,7 @@ func (h *Health) assessLogOutput(id int32, s measure.LogOutput) {
 			"look at the file of audit.log.file, and at its disk"},
 	} {
 		switch {
-		case log.DelayMs >= maxLogDelay.Milliseconds():
+		case problems.Crosses(LogOutputBlocked, float64(log.DelayMs)/1000):
 			h.add(Problem{Kind: LogOutputBlocked, Severity: Warning, Broker: id,
 				Text: fmt.Sprintf("the %s of broker %d is blocked", log.name, id), Why: log.why, Next: log.next})
 		case log.Failure != "":

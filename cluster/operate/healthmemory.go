@@ -6,14 +6,11 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/bounds"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
-// The kinds of problems about what clients make a node keep.
-const (
-	MemoryFillsUp ProblemKind = "memory-fills-up" // a note: four fifths of a bound are used
-	MemoryAtBound ProblemKind = "memory-at-bound" // new entries are refused
-)
+func init() { assessWith(problems.Memory, (*Health).assessMemory) }
 
 // assessMemory adds the bounds that are reached, or nearly so.
 func (h *Health) assessMemory(byBroker map[int32][]bounds.Status) {

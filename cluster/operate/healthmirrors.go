@@ -9,17 +9,6 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
-// The kinds of problems and notes about mirrors.
-const (
-	MirrorFailing     ProblemKind = "mirror-failing" // it tries again by itself
-	MirrorHalted      ProblemKind = "mirror-halted"  // topics are not copied until an operator acts
-	MirrorLateRecords ProblemKind = "mirror-late-records"
-	MirrorIsPaused    ProblemKind = "mirror-paused"
-	// MirrorRiskyDefault is a note with the severity Warning. It is no problem, since an operator may
-	// accept it for good, and rolling restarts wait for a healthy cluster.
-	MirrorRiskyDefault ProblemKind = "mirror-risky-default"
-)
-
 // addMirrorProblems adds what the status of the mirrors shows, if the cluster reports one.
 func (c *Client) addMirrorProblems(ctx context.Context, h *Health) error {
 	response, err := untilDone(ctx, func(ctx context.Context) (MirrorResponse, error) {

@@ -4,12 +4,12 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/notebook"
 )
 
-// NoteUnreadable is a note in the metadata that a broker cannot read. The work that needs it pauses.
-const NoteUnreadable ProblemKind = "note-unreadable"
+func init() { assessWith(problems.Notes, (*Health).assessNotes) }
 
 // assessNotes adds each unreadable note once. It needs the reports of all brokers, since they may
 // run different programs.

@@ -8,10 +8,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
-// BrokerUncallable is a broker whose heartbeats arrive, while other brokers cannot call its internal
-// address.
-const BrokerUncallable ProblemKind = "broker-uncallable"
-
 // readBrokerNotes returns the notes in a response, by broker. Apache Kafka sends none.
 func readBrokerNotes(response *kmsg.DescribeClusterResponse) map[int32]admincall.BrokerNote {
 	notes, err := admincall.BrokerNotes.Response.Get(&response.UnknownTags)

@@ -5,34 +5,38 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
-	"github.com/kraftgo/kraftgo/cluster/bounds"
-	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
-	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 )
 
-// reportNames are the values in JSON that brokers of kraftgo report among their settings.
-var reportNames = []string{
-	measure.RoomSetting,
-	measure.CertificatesSetting, measure.ClockStatusSetting, notebook.ReportSetting, config.BackupStatus, duty.StatusSetting,
-	measure.LogOutputSetting, measure.SpeedStatusSetting, bounds.StatusSetting, measure.ConnectionsSetting,
+// assessments has the function that finds the problems in each of [problems.Reports].
+var assessments = map[*problems.Report]func(*Health, brokerReports, *gaps){}
+
+// assessWith sets the function for a report. It gets the values by broker.
+func assessWith[T any](report problems.ReportOf[T], assess func(*Health, map[int32]T)) {
+	assessments[report.Report] = func(h *Health, reports brokerReports, g *gaps) {
+		assess(h, decodeReports[T](reports, report.Setting, report.Subject, g))
+	}
 }
 
-// brokerReports has the values of reportNames, by broker.
+// brokerReports has the reports in JSON, by broker and setting.
 type brokerReports map[int32]map[string]string
 
 // requestReports sets s.ProtectiveSettings and returns the reports, with one request to each broker.
 func (c *Client) requestReports(ctx context.Context, s *Survey, g *gaps) brokerReports {
-	names := protectiveNames()
-	about := reportSubject("settings")
+	var reportNames []string
+	subjects := []string{"settings"}
 	if s.isKraftgo() {
-		names = append(names, reportNames...)
-		about = reportSubject("background duties, backup, certificates, clock, connections, delays, log output, memory, notes, settings")
+		for _, report := range problems.Reports {
+			reportNames = append(reportNames, report.Setting)
+			subjects = append(subjects, report.Subject)
+		}
 	}
+	slices.Sort(subjects)
+	about := reportSubject(strings.Join(subjects, ", "))
+	names := append(protectiveNames(), reportNames...)
 	var mu sync.Mutex // guards both maps
 	reports := brokerReports{}
 	s.ProtectiveSettings = map[int32]map[string]string{}
@@ -73,14 +77,7 @@ func decodeReports[T any](reports brokerReports, name, about string, g *gaps) ma
 
 // assessReports adds what the reports show. It comes last, as assessDuties must.
 func (h *Health) assessReports(reports brokerReports, g *gaps) {
-	h.assessCertificates(decodeReports[[]measure.Certificate](reports, measure.CertificatesSetting, "certificates", g))
-	h.assessRoom(decodeReports[[]measure.Room](reports, measure.RoomSetting, "room on disks", g))
-	h.assessNotes(decodeReports[[]notebook.Report](reports, notebook.ReportSetting, "notes", g))
-	h.assessBackup(decodeReports[backupstatus.Status](reports, config.BackupStatus, "backup", g))
-	h.assessSpeed(decodeReports[measure.SpeedStatus](reports, measure.SpeedStatusSetting, "delays", g))
-	h.assessClocks(decodeReports[measure.ClockStatus](reports, measure.ClockStatusSetting, "clock", g))
-	h.assessMemory(decodeReports[[]bounds.Status](reports, bounds.StatusSetting, "memory", g))
-	h.assessConnections(decodeReports[measure.Connections](reports, measure.ConnectionsSetting, "connections", g))
-	h.assessLogOutputs(decodeReports[measure.LogOutput](reports, measure.LogOutputSetting, "log output", g))
-	h.assessDuties(decodeReports[[]duty.Status](reports, duty.StatusSetting, "background duties", g))
+	for _, report := range problems.Reports {
+		assessments[report](h, reports, g)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 )
 
 func TestTheAdviceForAFullDiskWorksWithoutAnAgreedTime(t *testing.T) {
@@ -19,5 +20,16 @@ func TestTheAdviceForAFullDiskWorksWithoutAnAgreedTime(t *testing.T) {
 		if strings.Contains(next, "retention.ms") == isWaiting || strings.Contains(next, "retention.bytes") != isWaiting {
 			t.Errorf("deletion by age waits: %t, and the advice is %q; want retention.bytes only then, and retention.ms only otherwise", isWaiting, next)
 		}
+	}
+}
+
+func TestEachReportIsAssessedAndDutiesLast(t *testing.T) {
+	for _, report := range problems.Reports {
+		if assessments[report] == nil {
+			t.Errorf("the report %s has no assessment; want a call of assessWith", report.Setting)
+		}
+	}
+	if last := problems.Reports[len(problems.Reports)-1]; last != problems.Duties.Report {
+		t.Errorf("the last report is %s, want the duties", last.Setting)
 	}
 }

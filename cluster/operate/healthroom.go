@@ -8,14 +8,11 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
-// The kinds of problems with the room on disks.
-const (
-	DiskFull    ProblemKind = "disk-full"     // only its reserve is left
-	DiskFillsUp ProblemKind = "disk-fills-up" // a note: it will be full within a day
-)
+func init() { assessWith(problems.Room, (*Health).assessRoom) }
 
 func (h *Health) assessRoom(byBroker map[int32][]measure.Room) {
 	for _, id := range slices.Sorted(maps.Keys(byBroker)) {

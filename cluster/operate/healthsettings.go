@@ -14,21 +14,6 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
-// The kinds of problems and notes about settings.
-const (
-	// ProtectionLost is a problem: brokers of a cluster that was founded as a secure one do not
-	// enforce ACLs.
-	ProtectionLost ProblemKind = "protection-lost"
-	// ProtectionDiffers is a note with the severity Warning: the brokers differ in a setting that
-	// protects records or clients. It is no problem, since a script that changes such a setting
-	// node by node must be able to wait for a healthy cluster.
-	ProtectionDiffers ProblemKind = "protection-differs"
-	// DenyAvoidable is a note with the severity Warning: a token without the claim for groups is free of a group's DENY.
-	DenyAvoidable ProblemKind = "deny-avoidable"
-	// TopicsUnreplicated is a note: topics have one replica, in a cluster of several brokers.
-	TopicsUnreplicated ProblemKind = "topics-unreplicated"
-)
-
 // comparedProperties are those on which all brokers should agree. At a broker without the claim for
 // groups, a DENY for a group does not hold.
 var comparedProperties = append(slices.Clone(config.Protectives),

@@ -17,14 +17,6 @@ import (
 	"github.com/kraftgo/kraftgo/storage/backoff"
 )
 
-// ShareGroupBlocked is the kind of problem of a share group that cannot write its dead letters, or
-// whose partitions wait at the limit of their stored ranges.
-const ShareGroupBlocked ProblemKind = "share-group-blocked"
-
-// ShareContentWithheld is the kind of problem of a share group whose dead letters lack the content of their
-// records, since the user who asked for it may not read them.
-const ShareContentWithheld ProblemKind = "share-content-withheld"
-
 // addShareProblems adds the problems that coordinators report for their share groups. Without share
 // groups, it sends one request to each broker.
 func (c *Client) addShareProblems(ctx context.Context, h *Health, s *Survey, unchecked *gaps) {

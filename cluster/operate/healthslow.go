@@ -8,18 +8,12 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
-// The kinds of problems with nodes that run, and are slow.
-const (
-	BrokerSlow        ProblemKind = "broker-slow"         // far slower than the others
-	BrokerBusy        ProblemKind = "broker-busy"         // a note: it is that slow, and has much more work
-	BrokerOnProbation ProblemKind = "broker-on-probation" // a note: it was slow, and does not lead yet
-	DiskHangs         ProblemKind = "disk-hangs"          // and the broker waits for it
-	ControllerStuck   ProblemKind = "controller-stuck"    // no change of the metadata ends
-)
+func init() { assessWith(problems.Speed, (*Health).assessSpeed) }
 
 // slowTexts has, by cause, what is slow, how that was measured, and what to check.
 var slowTexts = map[control.SlowCause]struct{ what, measured, check string }{

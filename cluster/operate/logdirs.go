@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
@@ -176,7 +177,7 @@ const waysToMakeRoomWithoutTime = "'kraftgo topic trim' with --partition and --u
 const tieredTopicAdvice = "Do not trim a tiered topic or shorten its retention.ms, which deletes its records in the bucket first: " +
 	"its files go by themselves when the backup works ('kraftgo bucket status')"
 
-// isAlmostFull reports whether less than a twentieth of the disk is free, and less than 1 GiB.
+// isAlmostFull reports whether the disk has little free space, both in bytes and as a part of its size.
 func (d LogDir) isAlmostFull() bool {
-	return d.TotalBytes > 0 && d.FreeBytes < min(d.TotalBytes/20, 1<<30)
+	return d.TotalBytes > 0 && d.FreeBytes < 1<<30 && problems.Crosses(DiskAlmostFull, float64(d.FreeBytes)/float64(d.TotalBytes))
 }

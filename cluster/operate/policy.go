@@ -12,10 +12,6 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
-// TopicPolicyDoubtful is a note with the severity Warning: the topic policy is not enforced yet, or refuses all
-// topics that are created automatically.
-const TopicPolicyDoubtful ProblemKind = "topic-policy"
-
 // DeletionRefusals returns the errors with which the topic policy would refuse to delete topics, by name. A topic
 // whose settings the client may not describe is missing, also if it is protected.
 func (c *Client) DeletionRefusals(ctx context.Context, topics ...string) (map[string]error, error) {

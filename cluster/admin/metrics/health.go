@@ -14,6 +14,14 @@ func (m *Metrics) AddHealthMetrics(countUnreadableNotes func() int, hasLostProte
 		}, func() float64 { return oneIf(hasLostProtection != nil && hasLostProtection()) }))
 }
 
+// AddSetAsideMetric adds the number of brokers that are set aside. All brokers report it, since the
+// scrape of a slow one may fail.
+func (m *Metrics) AddSetAsideMetric(count func() int) {
+	m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "kraftgo_brokers_set_aside", Help: "Brokers that are set aside, since they are far slower than the others.",
+	}, func() float64 { return float64(count()) }))
+}
+
 func oneIf(isSet bool) float64 {
 	if isSet {
 		return 1

@@ -5,50 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-var (
-	memoryKept     = memoryDesc("kept_bytes", "Estimated memory for a kind of thing that clients make this node keep.")
-	memoryBound    = memoryDesc("bound_bytes", "How much memory the kind may take; of a shared bound, what the other kinds leave.")
-	memoryNear     = memoryDesc("near_bound", "1 if four fifths of a bound are used, and this kind takes the most of it.")
-	memoryRefusals = memoryDesc("refusals_total", "New entries that were refused for lack of memory.")
-)
-
-func memoryDesc(name, help string) *prometheus.Desc {
-	return prometheus.NewDesc("kraftgo_memory_"+name, help, []string{"kind"}, nil)
-}
-
-// AddMemoryMetrics adds the metrics of the bounds, and bounds the series of topics.
-func (m *Metrics) AddMemoryMetrics(l *bounds.Ledger) {
-	m.bounds.Store(l)
-	m.Registry.MustRegister(memoryCollector{l})
-}
-
-type memoryCollector struct{ ledger *bounds.Ledger }
-
-func (memoryCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{memoryKept, memoryBound, memoryNear, memoryRefusals} {
-		out <- desc
-	}
-}
-
-func (c memoryCollector) Collect(out chan<- prometheus.Metric) {
-	for _, s := range c.ledger.Statuses() {
-		near := 0.0
-		if s.IsNear {
-			near = 1
-		}
-		out <- prometheus.MustNewConstMetric(memoryKept, prometheus.GaugeValue, float64(s.Bytes), s.Kind)
-		out <- prometheus.MustNewConstMetric(memoryBound, prometheus.GaugeValue, float64(s.BoundBytes), s.Kind)
-		out <- prometheus.MustNewConstMetric(memoryNear, prometheus.GaugeValue, near, s.Kind)
-		out <- prometheus.MustNewConstMetric(memoryRefusals, prometheus.CounterValue, float64(s.Refusals), s.Kind)
-	}
-}
+// LimitSeries bounds the series of topics, partitions and quotas by the memory that l has for them.
+func (m *Metrics) LimitSeries(l *bounds.Ledger) { m.bounds.Store(l) }
 
 // keepBusiest removes the topics whose series of traffic do not fit into the memory. l may be nil.
 func keepBusiest(l *bounds.Ledger, topics map[wire.TopicID]*replica.Traffic) {

@@ -35,7 +35,7 @@ type Metrics struct {
 	traffic trafficMetrics // set by AddPartitionMetrics
 	lags    lagCollector   // set by AddLagMetrics
 
-	bounds atomic.Pointer[bounds.Ledger] // set by AddMemoryMetrics
+	bounds atomic.Pointer[bounds.Ledger] // set by LimitSeries
 }
 
 // New returns the metrics of a node that serves the requests with these keys, all at zero.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
@@ -54,7 +56,12 @@ func TestABrokerThatStopsAnsweringIsANoteAndIsNotAskedAgain(t *testing.T) {
 		c, err := new(net.Dialer).DialContext(ctx, network, address)
 		return &hangingConn{Conn: c}, err
 	})))
-	const want = "not checked on broker 1: background duties, backup, certificates, clock, connections, delays, log output, memory, notes, settings, log directories, share groups there was no answer in time"
+	subjects := []string{"settings"}
+	for _, report := range problems.Reports {
+		subjects = append(subjects, report.Subject)
+	}
+	slices.Sort(subjects)
+	want := "not checked on broker 1: " + strings.Join(subjects, ", ") + ", log directories, share groups there was no answer in time"
 	nodetest.AwaitNoProblem(t, "the cluster is well, with the note: "+want, func() string {
 		h, err := client.Health(t.Context())
 		if !h.Healthy() || !strings.Contains(fmt.Sprint(h.Notes), want) {

@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/metadata/reference"
 )
 
@@ -70,10 +71,13 @@ type description struct {
 	labels     []string
 }
 
-// describeAll returns the metrics of New and of every method whose name begins with Add, by name. It
-// finds these methods itself, so that a feature cannot be forgotten.
+// describeAll returns the metrics of New, of all reports, and of every method whose name begins with
+// Add, by name. It finds these methods itself, so that a feature cannot be forgotten.
 func describeAll(t *testing.T) map[string]description {
 	m := metrics.New(nil)
+	for _, report := range problems.Reports {
+		m.CollectReport(report, sample(reflect.TypeOf(report.Zero)).Interface)
+	}
 	all := describe(t, m.Registry, true)
 	for method, add := range reflect.ValueOf(m).Methods() {
 		if !strings.HasPrefix(method.Name, "Add") {

@@ -193,7 +193,7 @@ func followHealth(ctx context.Context, c *cli.Context, report func(healthReport)
 			return nil
 		}
 		if err != nil {
-			health.Problems = []operate.Problem{{Kind: "no-answer", Severity: operate.Critical, Broker: operate.NoBroker, Text: err.Error(),
+			health.Problems = []operate.Problem{{Kind: operate.NoAnswer, Severity: operate.Critical, Broker: operate.NoBroker, Text: err.Error(),
 				Next: "start the brokers, or give the address of one that runs with --bootstrap-server"}}
 		}
 		if !report(newHealthReport(health)) {

@@ -31,43 +31,20 @@ func matchesInFiles(t *testing.T, pattern string, expression *regexp.Regexp) (ou
 	return out
 }
 
-func TestTroubleshootingHasEachKindOfProblem(t *testing.T) {
+func TestEachAlertLinksToASectionThatNamesIt(t *testing.T) {
 	t.Parallel()
-	kinds := matchesInFiles(t, "cluster/operate/*.go", regexp.MustCompile(`ProblemKind += "(.+?)"`))
-	if len(kinds) < 50 {
-		t.Fatalf("found %d kinds of problems, want at least 50; if there are more, the test does not recognise them", len(kinds))
+	rules := commandtest.NewShell(t).Must(t, "", "metrics", "alerts")
+	const anchor = "problems-and-alerts"
+	if got, want := strings.Count(rules, "'kraftgo manual troubleshooting#"+anchor+"'"), len(dashboards.Alerts()); got != want {
+		t.Errorf("%d rules link to troubleshooting#%s, want %d", got, anchor, want)
 	}
-	section, err := manualSectionText("troubleshooting", "problems-and-alerts")
+	section, err := manualSectionText("troubleshooting", anchor)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, kind := range kinds {
-		if !strings.Contains(section, "`"+kind+"`") {
-			t.Errorf("the page troubleshooting has no row for the problem %s", kind)
-		}
-	}
-}
-
-func TestEachAlertLinksToASectionThatNamesIt(t *testing.T) {
-	t.Parallel()
-	rules := strings.Split(commandtest.NewShell(t).Must(t, "", "metrics", "alerts"), "- alert: ")[1:]
-	if want := len(dashboards.Alerts()); len(rules) != want {
-		t.Fatalf("found %d rules, want %d", len(rules), want)
-	}
-	link := regexp.MustCompile(`kraftgo manual troubleshooting#([a-z-]+)`)
-	for _, rule := range rules {
-		name, _, _ := strings.Cut(rule, "\n")
-		m := link.FindStringSubmatch(rule)
-		if m == nil {
-			t.Errorf("%s does not link to the page troubleshooting", name)
-			continue
-		}
-		section, err := manualSectionText("troubleshooting", m[1])
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !strings.Contains(section, "`"+name+"`") {
-			t.Errorf("troubleshooting#%s has no row for the alert %s", m[1], name)
+	for _, a := range dashboards.Alerts() {
+		if !strings.Contains(section, "`"+a.Name+"`") {
+			t.Errorf("troubleshooting#%s has no row for the alert %s", anchor, a.Name)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -21,8 +22,11 @@ func TestReportsNameClientsOnlyToThoseWhoMayListThem(t *testing.T) {
 		Measure: func() bounds.Bytes { return bounds.Bytes{} }, Settings: func() bounds.Settings { return bounds.Settings{} }, Now: time.Now,
 	})
 	b.Bounds.Count(bounds.Groups, bounds.Client{User: name, Address: name}, 1)
-	b.Connections = func() measure.Connections {
-		return measure.Connections{Uses: []measure.ConnectionUse{{Address: name, User: name}}, Waiting: &measure.Crowd{Address: name, User: name}}
+	b.Reports = map[*problems.Report]func() any{
+		problems.Memory.Report: func() any { return b.Bounds.Statuses() },
+		problems.Connections.Report: func() any {
+			return measure.Connections{Uses: []measure.ConnectionUse{{Address: name, User: name}}, Waiting: &measure.Crowd{Address: name, User: name}}
+		},
 	}
 	b.Sessions.SetMaxSessions(1)
 	b.Sessions.Open(replica.SessionFetch{Owner: replica.SessionOwner{User: name, Address: name}})
