@@ -2,15 +2,14 @@ package api
 
 import (
 	"cmp"
-	"fmt"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
@@ -68,7 +67,7 @@ var describeLogDirsHandler = handle(message.KeyDescribeLogDirs, func(b *Broker, 
 		t := &dir.Topics[len(dir.Topics)-1]
 		t.Partitions = append(t.Partitions, message.DescribeLogDirsResponsePartition{
 			PartitionIndex: p.Name.Partition, PartitionSize: p.Log().Size(), OffsetLag: int64(max(0, p.HighWatermark()-p.Log().End())),
-			Fault: cmp.Or(b.Faults.PartitionFault(p), describeDamage(p.Name, damages[p.ID])), RemovalDelay: describeRemovalDelay(p),
+			Fault: cmp.Or(b.Faults.PartitionFault(p), describeDamage(p.Name, damages[p.ID])), RemovalDelay: admincall.RemovalDelayBy(p.RemovalWaitsFor()),
 		})
 		if err := uncleanable[p.ID]; err != nil {
 			t.Partitions[len(t.Partitions)-1].CompactionFault = err.Error()
@@ -91,17 +90,6 @@ var describeLogDirsHandler = handle(message.KeyDescribeLogDirs, func(b *Broker, 
 	}
 	return response
 })
-
-// describeRemovalDelay names the replicas because of which a partition that this broker leads keeps
-// expired tombstones and markers. It returns "" if there are none.
-func describeRemovalDelay(p *replica.Partition) string {
-	followers, offset := p.RemovalWaitsFor()
-	var texts []string
-	for _, id := range followers {
-		texts = append(texts, fmt.Sprintf("broker %d has not compacted its replica up to offset %d", id, offset))
-	}
-	return strings.Join(texts, ", and ")
-}
 
 // The response has each partition once, however often the request names it. Otherwise a short
 // request could get a huge response, since a partition may have thousands of producers.

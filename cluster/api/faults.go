@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
@@ -175,7 +176,7 @@ func (f *Faults) PartitionFault(p *replica.Partition) string {
 			"This replica keeps its records, and does not follow. Choose one of the two logs: see 'A node returns from an older copy' in 'kraftgo manual repair'"
 	}
 	if s, leads := p.LeaderStatus(); leads && s.InSync < s.MinInSync {
-		return fmt.Sprintf("writes with acks=all are refused: %d replicas are in sync, and min.insync.replicas is %d", s.InSync, s.MinInSync)
+		return admincall.UnderMinISRFault(s.InSync, s.MinInSync)
 	}
 	return ""
 }

@@ -42,7 +42,8 @@ type topicRule struct {
 	text   string // "%s" stands for the topics, as formatTopics returns them
 	why    string
 	// fix returns what to do for the first topic that breaks the rule.
-	fix func(name string, topic values, replicas int64) string
+	fix         func(name string, topic values, replicas int64) string
+	isFixForAll bool // fix does not name that topic
 }
 
 // forOtherTopics follows the command that changes the first of several topics.
@@ -86,7 +87,7 @@ var topicRules = []topicRule{
 			return setTopic(name, minInSyncSetting, replicas-1)
 		},
 	}, {
-		kind: "single-replica", severity: Warning, text: "records cannot be used while one broker is down, and are lost if one disk fails, in %s",
+		kind: "single-replica", severity: Warning, isFixForAll: true, text: "records cannot be used while one broker is down, and are lost if one disk fails, in %s",
 		why:    "partitions there have only one replica",
 		breaks: func(o *Observations, _ values, replicas int64) bool { return replicas == 1 && len(o.Brokers) > 1 },
 		fix: func(string, values, int64) string {
@@ -139,7 +140,7 @@ var topicRules = []topicRule{
 			return setTopic(name, "max.message.bytes", defaultMaxMessage) + ", or raise socket.request.max.bytes in the settings file of each broker"
 		},
 	}, {
-		kind: "message-above-producer", severity: Note, text: "producers with default settings cannot send records as large as max.message.bytes allows, to %s",
+		kind: "message-above-producer", severity: Note, isFixForAll: true, text: "producers with default settings cannot send records as large as max.message.bytes allows, to %s",
 		why: fmt.Sprintf("a producer of Apache Kafka sends at most %d bytes by default", defaultMaxRequest),
 		breaks: func(_ *Observations, t values, _ int64) bool {
 			message, ok := t.number("max.message.bytes")
@@ -179,7 +180,7 @@ func (f *findings) assessTopics(o *Observations) {
 		if len(broken) == 0 {
 			continue
 		}
-		if len(broken) > 1 && strings.Contains(fix, " "+broken[0]+" ") {
+		if len(broken) > 1 && !rule.isFixForAll {
 			fix += forOtherTopics
 		}
 		*f = append(*f, Problem{Kind: rule.kind, Severity: rule.severity, Broker: NoBroker, Topics: broken,

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
@@ -180,7 +180,7 @@ func (h *Health) assessBroker(s *Survey, b *Broker, dirs []LogDir) {
 		// as a fault. The fault is left out here, since assessPartitions reports the partition with
 		// the cause.
 		d.Faults = slices.DeleteFunc(slices.Clone(d.Faults), func(f PartitionFault) bool {
-			return s.isUnderMinISR(f.TopicPartition) && strings.Contains(f.Reason, minInSyncSetting)
+			return s.isUnderMinISR(f.TopicPartition) && admincall.CauseOf(f.Reason) == admincall.UnderMinISR
 		})
 		h.Problems = append(h.Problems, d.problems()...)
 		for _, note := range d.compactionNotes() {
@@ -281,7 +281,8 @@ func (h *Health) assessQuorum(s *Survey) {
 	case s.QuorumErr != nil:
 		p := Problem{Kind: QuorumUnknown, Severity: Warning, Broker: NoBroker, Text: s.QuorumErr.Error()}
 		if errors.Is(s.QuorumErr, kerr.ClusterAuthorizationFailed) {
-			p.Why, p.Next = whyQuorumIsHidden, "'kraftgo acl grant USER describe cluster' allows it"
+			p.isDenial = true
+			p.Why, p.Next = "the user of this client may not describe the cluster", grantDescribe+" allows it"
 		}
 		h.add(p)
 	case voters < 3 && len(s.Brokers) >= 3:

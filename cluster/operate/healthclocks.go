@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
@@ -47,8 +46,12 @@ func (h *Health) assessClocks(byBroker map[int32]measure.ClockStatus) {
 func (h *Health) adviseDeletionBySize(brokers []int32) {
 	for _, list := range [][]Problem{h.Problems, h.Notes} {
 		for i, p := range list {
-			if slices.Contains(brokers, p.Broker) {
-				list[i].Next = strings.Replace(p.Next, waysToMakeRoom, waysToMakeRoomWithoutTime, 1)
+			switch {
+			case !slices.Contains(brokers, p.Broker):
+			case p.Kind == DiskAlmostFull:
+				list[i].Next = waysToMakeRoomWithoutTime
+			case p.Kind == DiskFull || p.Kind == DiskFillsUp:
+				list[i].Next = firstWaysToMakeRoom + waysToMakeRoomWithoutTime
 			}
 		}
 	}

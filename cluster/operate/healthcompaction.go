@@ -4,10 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
-	"strconv"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/plural"
@@ -35,23 +34,18 @@ func (c *Client) unprotectedTopics(ctx context.Context, s *Survey) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !compacted[name] && !s.Topics[name].IsInternal })
 }
 
-// delayingBroker finds the brokers in the Reason of [LogDir.RemovalDelays].
-var delayingBroker = regexp.MustCompile(`\bbroker (\d+)\b`)
-
 // removalNotes returns a note for each broker whose replicas keep others from removing tombstones
 // and markers. Reasons that name no broker share one note.
 func removalNotes(s *Survey, dirs []LogDir) []Problem {
 	byBroker := map[int32][]PartitionFault{}
 	for _, d := range dirs {
 		for _, f := range d.RemovalDelays {
-			matches := delayingBroker.FindAllStringSubmatch(f.Reason, -1)
-			if len(matches) == 0 {
-				byBroker[NoBroker] = append(byBroker[NoBroker], f)
+			ids := admincall.DelayingBrokers(f.Reason)
+			if len(ids) == 0 {
+				ids = []int32{NoBroker}
 			}
-			for _, match := range matches {
-				if id, err := strconv.ParseInt(match[1], 10, 32); err == nil {
-					byBroker[int32(id)] = append(byBroker[int32(id)], f)
-				}
+			for _, id := range ids {
+				byBroker[id] = append(byBroker[id], f)
 			}
 		}
 	}

@@ -17,11 +17,9 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/plural"
 )
 
-const whyQuorumIsHidden = "the user of this client may not describe the cluster"
-
 // IsDenial reports whether a problem is no fault of the cluster: the user lacks the permission to
 // see whether there is one. It counts as a problem so that no check succeeds blindly.
-func (p Problem) IsDenial() bool { return p.Kind == QuorumUnknown && p.Why == whyQuorumIsHidden }
+func (p Problem) IsDenial() bool { return p.isDenial }
 
 // IsUnknown reports whether the only problem is a denial: see [Problem.IsDenial].
 func (h Health) IsUnknown() bool { return len(h.Problems) == 1 && h.Problems[0].IsDenial() }

@@ -27,10 +27,12 @@ func (h *Health) assessRoom(byBroker map[int32][]measure.Room) {
 	}
 }
 
+const firstWaysToMakeRoom = "remove other files, or enlarge the disk. These commands free whole segments: 'kraftgo topic delete' removes a topic, "
+
 func roomProblem(broker int32, r measure.Room) Problem {
 	p := Problem{Kind: DiskFull, Severity: Critical, Broker: broker, Why: describeUse(r),
 		Text: fmt.Sprintf("the disk of %s on broker %d ", escape.Line(r.Dir), broker),
-		Next: "remove other files, or enlarge the disk. These commands free whole segments: 'kraftgo topic delete' removes a topic, " + waysToMakeRoom,
+		Next: firstWaysToMakeRoom + waysToMakeRoom,
 	}
 	for _, t := range r.Topics {
 		p.Topics = append(p.Topics, t.Topic)

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
-	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -141,12 +139,12 @@ func (d LogDir) problems() []Problem {
 	var faults problemsByReason
 	for _, f := range d.Faults {
 		faults.add(PartitionsFaulty, f.Reason, f.TopicPartition)
+		if admincall.CauseOf(f.Reason) == admincall.NoSpace {
+			faults[f.Reason].Next = fmt.Sprintf("remove other files from the disk of %s, or enlarge it: the broker goes on by itself once 1 GiB of the disk is free, or a twentieth of the disk if that is less", d.Path)
+		}
 	}
 	for _, p := range faults.problems() {
 		p.Broker, p.Text = d.Broker, fmt.Sprintf("broker %d, %s", d.Broker, p.Text)
-		if strings.Contains(p.Text, syscall.ENOSPC.Error()) {
-			p.Next = fmt.Sprintf("remove other files from the disk of %s, or enlarge it: the broker goes on by itself once 1 GiB of the disk is free, or a twentieth of the disk if that is less", d.Path)
-		}
 		out = append(out, p)
 	}
 	return out

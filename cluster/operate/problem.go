@@ -39,6 +39,8 @@ type Problem struct {
 	Text       string           // one line that says what is wrong, and may have the words of Why and Next in it
 	Why        string           // the cause; "": it is not known, or Text has it
 	Next       string           // what to do, with the command in quotes if there is one; "": Text has it
+
+	isDenial bool
 }
 
 // sortByText orders problems by their texts.

@@ -31,7 +31,8 @@ var allowedPlurals = map[string][]string{
 	"metadata/control/moveplace.go":             {"%d replicas share"},
 	"metadata/control/reassign.go":              {"must keep %d replicas"},
 
-	// Scripts search for this line of the tool.
+	// Released brokers send this sentence, and scripts search for this line of the tool.
+	"cluster/operate/admincall/reasons.go":       {"%d replicas are in sync"},
 	"cmd/kraftgo/internal/standincmd/brokers.go": {"Expected %d brokers"},
 
 	// The text is a value in a structured log line.
