@@ -23,7 +23,7 @@ func (c *Client) addMirrorProblems(ctx context.Context, h *Health) error {
 	for _, m := range response.Mirrors {
 		add := func(list *[]Problem, kind ProblemKind, severity Severity, topics []string, text string) {
 			nameWord := escape.Word(m.Name)
-			*list = append(*list, Problem{Kind: kind, Severity: severity, Broker: NoBroker, Topics: topics, Text: escape.Line("mirror " + m.Name + " " + text), Next: "'kraftgo mirror status " + nameWord + "' shows more"})
+			*list = append(*list, Problem{Kind: kind, Severity: severity, Broker: NoBroker, Topics: topics, Mirror: m.Name, Text: escape.Line("mirror " + m.Name + " " + text), Next: "'kraftgo mirror status " + nameWord + "' shows more"})
 		}
 		var failing, halted, late []string
 		var whyFailing, whyHalted string

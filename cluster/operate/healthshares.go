@@ -78,7 +78,7 @@ func (g GroupDescription) Problems() []Problem {
 	var out []Problem
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		out = append(out, Problem{
-			Kind: ShareGroupBlocked, Severity: Warning, Broker: NoBroker, Partitions: byReason[reason], Why: escape.Line(reason),
+			Kind: ShareGroupBlocked, Severity: Warning, Broker: NoBroker, Group: g.Group, Partitions: byReason[reason], Why: escape.Line(reason),
 			Text: fmt.Sprintf("share group %s cannot finish records in %s", escape.Name(g.Group), formatPartitions(byReason[reason])),
 			Next: fmt.Sprintf("'kraftgo group describe %s' shows how many records wait", escape.Argument(g.Group)),
 		})
@@ -93,7 +93,7 @@ func (g GroupDescription) withheldContent() (out []Problem) {
 			continue
 		}
 		out = append(out, Problem{
-			Kind: ShareContentWithheld, Severity: Warning, Broker: NoBroker, Topics: []string{p.Topic},
+			Kind: ShareContentWithheld, Severity: Warning, Broker: NoBroker, Group: g.Group, Topics: []string{p.Topic},
 			Text: fmt.Sprintf("the content of topic %s is withheld from the dead letters of share group %s", escape.Name(p.Topic), escape.Name(g.Group)),
 			Why:  escape.Name(p.WithheldBy) + " has last changed the group's settings for dead letters, and may not read that topic",
 			Next: fmt.Sprintf("'kraftgo acl grant %s read topic %s' allows it. Or a user who may read the topic checks the group's %s, and turns errors.deadletterqueue.copy.record.enable off and on",

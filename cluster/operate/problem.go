@@ -36,6 +36,8 @@ type Problem struct {
 	Broker     int32            // NoBroker: the problem is not about one broker
 	Partitions []TopicPartition // that the problem is about, if they are known
 	Topics     []string         // that the problem is about, if it is about settings of whole topics
+	Group      string           // that the problem is about, or ""
+	Mirror     string           // that the problem is about, or ""
 	Text       string           // one line that says what is wrong, and may have the words of Why and Next in it
 	Why        string           // the cause; "": it is not known, or Text has it
 	Next       string           // what to do, with the command in quotes if there is one; "": Text has it

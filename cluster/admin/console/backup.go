@@ -40,7 +40,8 @@ func (s *session) backupStatus(ctx context.Context) (backupstatus.Status, error)
 
 // problemURL returns the page that has more about a kind of problem, or "".
 func problemURL(kind operate.ProblemKind) string {
-	if strings.HasPrefix(string(kind), "backup-") || kind == operate.PausedByRestore {
+	switch kind {
+	case operate.BackupFailing, operate.BackupDamaged, operate.BackupHeld, operate.BackupNotSwept, operate.PausedByRestore:
 		return backupURL
 	}
 	return ""

@@ -8,24 +8,17 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
-var (
-	// namesInText matches a word that may be a name, with the kind that a text may put before it.
-	namesInText = regexp.MustCompile(`(?:\b(broker|group|mirror) )?([\w.-]*\w)`)
-	// namesInAdvice matches a command for a group or a mirror, by which a problem's name for it is known.
-	namesInAdvice = regexp.MustCompile(`'kraftgo (group|mirror) [a-z-]+ ([\w.-]+)`)
-)
+// namesInText matches a word that may be a name, with the kind that a text may put before it.
+var namesInText = regexp.MustCompile(`(?:\b(broker|group|mirror) )?([\w.-]*\w)`)
 
 // problemText splits the text of a problem like splitCommands, and makes links of the names in it.
 func problemText(p operate.Problem) (out []piece) {
-	urls := map[string]string{}
+	urls := map[string]string{"group " + p.Group: groupCell(p.Group).URL, "mirror " + p.Mirror: mirrorURL(p.Mirror)}
 	for _, topic := range p.Topics {
 		urls[topic] = topicURL(topic)
 	}
 	for _, at := range p.Partitions {
 		urls[at.Topic], urls[at.Topic+"-"+itoa(at.Partition)] = topicURL(at.Topic), topicURL(at.Topic)
-	}
-	for _, m := range namesInAdvice.FindAllStringSubmatch(p.Text+p.Next, -1) {
-		urls[m[1]+" "+m[2]] = map[string]string{"group": groupCell(m[2]).URL, "mirror": mirrorURL(m[2])}[m[1]]
 	}
 	for _, whole := range splitCommands(p.Text) {
 		end := 0

@@ -8,8 +8,8 @@ import (
 
 func TestNamesInProblemsAreLinks(t *testing.T) {
 	p := operate.Problem{
-		Text: "broker 12 lacks a.b-0 and a.bc. Share group jobs and this group wait for the broker that has a.b; see 'kraftgo topic describe a.b'",
-		Next: "'kraftgo group describe jobs'", Partitions: []operate.TopicPartition{{Topic: "a.b"}},
+		Text:  "broker 12 lacks a.b-0 and a.bc. Share group jobs and this group wait for the broker that has a.b; see 'kraftgo topic describe a.b'",
+		Group: "jobs", Partitions: []operate.TopicPartition{{Topic: "a.b"}},
 	}
 	got := ""
 	for _, piece := range problemText(p) {

@@ -73,7 +73,7 @@ func (s *site) produce(topic string, at time.Time) {
 }
 
 // awaitProblem waits until the health has exactly one problem, with a kind and all of some texts.
-func (s *site) awaitProblem(kind operate.ProblemKind, texts ...string) {
+func (s *site) awaitProblem(kind operate.ProblemKind, texts ...string) (found operate.Problem) {
 	s.Helper()
 	nodetest.AwaitNoProblem(s.T, fmt.Sprint("the only problem is ", kind, texts), func() string {
 		h, err := s.Health(s.Context())
@@ -81,8 +81,10 @@ func (s *site) awaitProblem(kind operate.ProblemKind, texts ...string) {
 		if len(h.Problems) != 1 || h.Problems[0].Kind != kind || slices.ContainsFunc(texts, isMissing) {
 			return fmt.Sprint(h, err)
 		}
+		found = h.Problems[0]
 		return ""
 	})
+	return found
 }
 
 func (s *site) awaitWell() {

@@ -31,7 +31,9 @@ func TestAFailingMirrorIsToldOnceUntilItIsPaused(t *testing.T) {
 	s.awaitSuccess(duty.Mirrors)
 	source.Stop()
 	s.awaitFailing(duty.Mirrors)
-	s.awaitProblem(operate.MirrorFailing)
+	if p := s.awaitProblem(operate.MirrorFailing); p.Mirror != "m" {
+		t.Errorf("got %+v, want the mirror m", p)
+	}
 	s.check(s.PauseMirror(t.Context(), "m"))
 	s.awaitWell()
 }
@@ -52,7 +54,9 @@ func TestDeadLettersFailUntilTheirTopicAllowsThem(t *testing.T) {
 	member.PollFetches(nodetest.Context(t)).EachRecord(func(r *kgo.Record) { r.Ack(kgo.AckReject) })
 	s.check(member.FlushAcks(nodetest.Context(t)))
 	s.awaitFailing(duty.DeadLetters)
-	s.awaitProblem(operate.ShareGroupBlocked)
+	if p := s.awaitProblem(operate.ShareGroupBlocked); p.Group != "g" {
+		t.Errorf("got %+v, want the group g", p)
+	}
 	set(kmsg.ConfigResourceTypeTopic, "dlq.g", config.DeadLettersEnabled, "true")
 	s.awaitSuccess(duty.DeadLetters)
 	s.awaitWell()
