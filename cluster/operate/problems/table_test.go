@@ -26,8 +26,9 @@ func TestTheTableHasNoEmptyCell(t *testing.T) {
 			"a help text and a report for a metric that it declares": row.Metric.Read == nil || row.Metric.Help != "" && slices.Contains(Reports, row.Report),
 			"either a threshold or NoAlert":                          (row.Threshold != Threshold{}) == hasAlert,
 			"either an alert or NoAlert":                             (row.Alert != Alert{}) == hasAlert,
-			"all parts of its alert":                                 !hasAlert || !slices.Contains([]string{row.Alert.Name, row.Alert.Wait, row.Alert.Severity, row.Alert.Summary, row.Alert.Advice}, ""),
-			"METRIC and THRESHOLD in its query":                      !hasAlert || strings.Contains(row.Alert.Query, "METRIC") && strings.Contains(row.Alert.Query, "THRESHOLD"),
+			"all parts of its alert":                                 !hasAlert || !slices.Contains([]string{row.Alert.Name, row.Alert.Wait, row.Alert.Summary, row.Alert.Advice}, ""),
+			"the severity critical, warning or info":                 !hasAlert || slices.Contains([]string{"critical", "warning", "info"}, row.Alert.Severity),
+			"METRIC{JOB and THRESHOLD in its query":                  !hasAlert || strings.Contains(row.Alert.Query, "METRIC{JOB") && strings.Contains(row.Alert.Query, "THRESHOLD"),
 		} {
 			if !holds {
 				t.Errorf("row %d (%s %s): want %s", i, row.Name, row.Alert.Name, want)
