@@ -41,7 +41,7 @@ func (c *Client) resourceReports(ctx context.Context, s *Survey, isChosen func(b
 
 func (r brokerReports) fullDisks() []Problem {
 	var h Health
-	h.assessRoom(decodeReports[[]measure.Room](r, measure.RoomSetting, "", newGaps()))
+	eachBroker((*Health).assessRoom)(&h, decodeReports[[]measure.Room](r, measure.RoomSetting, "", newGaps()))
 	return h.Problems
 }
 

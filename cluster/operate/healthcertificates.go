@@ -2,22 +2,18 @@ package operate
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 )
 
-func init() { assessWith(problems.Certificates, (*Health).assessCertificates) }
+func init() { assessWith(problems.Certificates, eachBroker((*Health).assessCertificates)) }
 
-// assessCertificates adds what is wrong with the certificates of the brokers.
-func (h *Health) assessCertificates(byBroker map[int32][]measure.Certificate) {
-	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
-		for _, certificate := range byBroker[id] {
-			h.assessCertificate(id, certificate, time.Now())
-		}
+// assessCertificates adds what is wrong with the certificates of a broker.
+func (h *Health) assessCertificates(id int32, certificates []measure.Certificate) {
+	for _, certificate := range certificates {
+		h.assessCertificate(id, certificate, time.Now())
 	}
 }
 

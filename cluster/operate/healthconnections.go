@@ -2,30 +2,26 @@ package operate
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
-func init() { assessWith(problems.Connections, (*Health).assessConnections) }
+func init() { assessWith(problems.Connections, eachBroker((*Health).assessConnections)) }
 
 const raiseFileLimit = "raise the node's limit of open files: LimitNOFILE= in the unit of systemd, or --ulimit nofile= of a container"
 
 // assessConnections adds the limits that clients have reached, or nearly so.
-func (h *Health) assessConnections(byBroker map[int32]measure.Connections) {
-	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
-		if byBroker[id].LacksFiles {
-			h.add(Problem{Kind: FilesUsedUp, Severity: Warning, Broker: id, Text: fmt.Sprintf("broker %d cannot open files, and waits", id),
-				Why: "its process or its machine has too many open files", Next: raiseFileLimit})
-		}
-		h.assessCrowds(id, byBroker[id])
-		for _, use := range byBroker[id].Uses {
-			if problems.Crosses(ConnectionsNearLimit, use.Ratio()) {
-				h.add(connectionProblem(id, use))
-			}
+func (h *Health) assessConnections(id int32, c measure.Connections) {
+	if c.LacksFiles {
+		h.add(Problem{Kind: FilesUsedUp, Severity: Warning, Broker: id, Text: fmt.Sprintf("broker %d cannot open files, and waits", id),
+			Why: "its process or its machine has too many open files", Next: raiseFileLimit})
+	}
+	h.assessCrowds(id, c)
+	for _, use := range c.Uses {
+		if problems.Crosses(ConnectionsNearLimit, use.Ratio()) {
+			h.add(connectionProblem(id, use))
 		}
 	}
 }

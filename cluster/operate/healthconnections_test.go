@@ -23,7 +23,7 @@ func TestHealthNamesTheAddressWithTheMostConnections(t *testing.T) {
 	} {
 		h := &Health{}
 		use := measure.ConnectionUse{Limit: c.limit, Open: c.open, Max: 100, Address: "192.0.2.1", User: "User:shop", IsRefusing: c.isRefusing}
-		h.assessConnections(map[int32]measure.Connections{1: {Uses: []measure.ConnectionUse{use}}})
+		h.assessConnections(1, measure.Connections{Uses: []measure.ConnectionUse{use}})
 		found := append(h.Problems, h.Notes...)
 		if (len(found) == 0) != (c.next == "") {
 			t.Errorf("%+v: got the problems %+v", c, found)
@@ -40,7 +40,7 @@ func TestCrowdsAreNotesThatNameTheirClient(t *testing.T) {
 	crowd := &measure.Crowd{Count: 90, Address: "192.0.2.1", User: "User:shop\n", CountOfAddress: 70}
 	for kind, c := range map[ProblemKind]measure.Connections{ClientsWait: {Waiting: crowd}, FetchSessionsFillUp: {Sessions: crowd}} {
 		h := &Health{}
-		h.assessConnections(map[int32]measure.Connections{1: c})
+		h.assessConnections(1, c)
 		if len(h.Problems) != 0 || len(h.Notes) != 1 {
 			t.Fatalf("%s: got %+v, want one note", kind, h)
 		}

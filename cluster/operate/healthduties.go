@@ -2,7 +2,6 @@ package operate
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
@@ -10,7 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
-func init() { assessWith(problems.Duties, (*Health).assessDuties) }
+func init() { assessWith(problems.Duties, eachBroker((*Health).assessDuties)) }
 
 // closerReports has, by duty, the kinds that tell its failure in more detail.
 var closerReports = map[string][]ProblemKind{
@@ -27,22 +26,20 @@ var closerReports = map[string][]ProblemKind{
 
 // assessDuties adds the duties that keep failing or are overdue. h must have all other problems.
 // The texts have no times, since 'cluster health --watch' prints each report that differs.
-func (h *Health) assessDuties(byBroker map[int32][]duty.Status) {
-	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
-		for _, s := range byBroker[id] {
-			if s.Failing.Count > 0 && !h.useCloserReport(id, closerReports[s.Name]) {
-				h.add(Problem{Kind: DutyFailing, Severity: Warning, Broker: id, Why: describeTrouble(s.Failing), Next: escape.Line(s.Next),
-					Text: fmt.Sprintf("%s keeps failing on broker %d", escape.Line(s.Work), id)})
+func (h *Health) assessDuties(id int32, statuses []duty.Status) {
+	for _, s := range statuses {
+		if s.Failing.Count > 0 && !h.useCloserReport(id, closerReports[s.Name]) {
+			h.add(Problem{Kind: DutyFailing, Severity: Warning, Broker: id, Why: describeTrouble(s.Failing), Next: escape.Line(s.Next),
+				Text: fmt.Sprintf("%s keeps failing on broker %d", escape.Line(s.Work), id)})
+		}
+		if s.Overdue.Count > 0 {
+			why := "it has work, and has made no progress for minutes"
+			if place := describeTrouble(s.Overdue); place != "" {
+				why += ": " + place
 			}
-			if s.Overdue.Count > 0 {
-				why := "it has work, and has made no progress for minutes"
-				if place := describeTrouble(s.Overdue); place != "" {
-					why += ": " + place
-				}
-				h.add(Problem{Kind: DutyOverdue, Severity: Warning, Broker: id, Why: why,
-					Text: fmt.Sprintf("%s is overdue on broker %d", escape.Line(s.Work), id),
-					Next: "check the disks and servers that it needs. If these work, restart the broker"})
-			}
+			h.add(Problem{Kind: DutyOverdue, Severity: Warning, Broker: id, Why: why,
+				Text: fmt.Sprintf("%s is overdue on broker %d", escape.Line(s.Work), id),
+				Next: "check the disks and servers that it needs. If these work, restart the broker"})
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestAFailingDutyIsToldOnce(t *testing.T) {
 	} {
 		var h Health
 		h.add(c.before)
-		h.assessDuties(map[int32][]duty.Status{1: {{Kind: c.duty, Failing: duty.Trouble{Count: 1}}, {Kind: duty.Retention}}})
+		h.assessDuties(1, []duty.Status{{Kind: c.duty, Failing: duty.Trouble{Count: 1}}, {Kind: duty.Retention}})
 		if len(h.Notes) > 0 || !slices.EqualFunc(h.Problems, c.want, func(p Problem, kind ProblemKind) bool { return p.Kind == kind }) {
 			t.Errorf("%s: the health is %+v, want only the problems %v", c.duty.Name, h, c.want)
 		}

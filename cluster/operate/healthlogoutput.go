@@ -2,22 +2,14 @@ package operate
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 )
 
-func init() { assessWith(problems.LogOutput, (*Health).assessLogOutputs) }
+func init() { assessWith(problems.LogOutput, eachBroker((*Health).assessLogOutput)) }
 
-// assessLogOutputs adds what is wrong with the logs that brokers write about their work.
-func (h *Health) assessLogOutputs(byBroker map[int32]measure.LogOutput) {
-	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
-		h.assessLogOutput(id, byBroker[id])
-	}
-}
-
+// assessLogOutput adds what is wrong with the logs that a broker writes about its work.
 func (h *Health) assessLogOutput(id int32, s measure.LogOutput) {
 	for _, log := range []struct {
 		measure.LogFlow

@@ -2,23 +2,19 @@ package operate
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
-func init() { assessWith(problems.Memory, (*Health).assessMemory) }
+func init() { assessWith(problems.Memory, eachBroker((*Health).assessMemory)) }
 
 // assessMemory adds the bounds that are reached, or nearly so.
-func (h *Health) assessMemory(byBroker map[int32][]bounds.Status) {
-	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
-		for _, s := range byBroker[id] {
-			if s.IsNear || s.IsRefusing {
-				h.add(memoryProblem(id, s))
-			}
+func (h *Health) assessMemory(id int32, statuses []bounds.Status) {
+	for _, s := range statuses {
+		if s.IsNear || s.IsRefusing {
+			h.add(memoryProblem(id, s))
 		}
 	}
 }

@@ -21,6 +21,15 @@ func assessWith[T any](report problems.ReportOf[T], assess func(*Health, map[int
 	}
 }
 
+// eachBroker returns an assessment that calls assess for each broker, in the order of their ids.
+func eachBroker[T any](assess func(*Health, int32, T)) func(*Health, map[int32]T) {
+	return func(h *Health, byBroker map[int32]T) {
+		for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+			assess(h, id, byBroker[id])
+		}
+	}
+}
+
 // brokerReports has the reports in JSON, by broker and setting.
 type brokerReports map[int32]map[string]string
 

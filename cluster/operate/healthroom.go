@@ -2,8 +2,6 @@ package operate
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,17 +10,15 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/escape"
 )
 
-func init() { assessWith(problems.Room, (*Health).assessRoom) }
+func init() { assessWith(problems.Room, eachBroker((*Health).assessRoom)) }
 
-func (h *Health) assessRoom(byBroker map[int32][]measure.Room) {
-	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
-		for _, r := range byBroker[id] {
-			if r.IsFull || r.SecondsLeft > 0 {
-				h.add(roomProblem(id, r))
-			}
-			if r.AsideCount > 0 {
-				h.add(asideNotice(id, r))
-			}
+func (h *Health) assessRoom(id int32, rooms []measure.Room) {
+	for _, r := range rooms {
+		if r.IsFull || r.SecondsLeft > 0 {
+			h.add(roomProblem(id, r))
+		}
+		if r.AsideCount > 0 {
+			h.add(asideNotice(id, r))
 		}
 	}
 }

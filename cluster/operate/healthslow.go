@@ -3,8 +3,6 @@ package operate
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
@@ -13,7 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
-func init() { assessWith(problems.Speed, (*Health).assessSpeed) }
+func init() { assessWith(problems.Speed, eachBroker((*Health).assessSpeed)) }
 
 // slowTexts has, by cause, what is slow, how that was measured, and what to check.
 var slowTexts = map[control.SlowCause]struct{ what, measured, check string }{
@@ -55,24 +53,21 @@ var exemptionTexts = map[control.Exemption]string{
 }
 
 // assessSpeed adds the delays that the cluster does not end by itself.
-func (h *Health) assessSpeed(byBroker map[int32]measure.SpeedStatus) {
-	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
-		status := byBroker[id]
-		for _, dir := range status.HungDirs {
-			h.add(Problem{Kind: DiskHangs, Severity: Critical, Broker: id,
-				Text: fmt.Sprintf("the disk of %s on broker %d does not answer", escape.Line(dir), id),
-				Why:  "producers wait for it. The node stays, since no other node is known to do better",
-				Next: "check that storage. The node goes on when it answers"})
-		}
-		if status.IsStuck {
-			h.add(Problem{Kind: ControllerStuck, Severity: Critical, Broker: id,
-				Text: fmt.Sprintf("changes of the metadata do not end on the controller, broker %d", id),
-				Why:  "it could not hand over to a sounder voter. A broker that fails now is not replaced",
-				Next: "check the disks of the voters. If these work, restart that broker"})
-		}
-		for _, slow := range status.Slow {
-			h.add(slowProblem(slow))
-		}
+func (h *Health) assessSpeed(id int32, status measure.SpeedStatus) {
+	for _, dir := range status.HungDirs {
+		h.add(Problem{Kind: DiskHangs, Severity: Critical, Broker: id,
+			Text: fmt.Sprintf("the disk of %s on broker %d does not answer", escape.Line(dir), id),
+			Why:  "producers wait for it. The node stays, since no other node is known to do better",
+			Next: "check that storage. The node goes on when it answers"})
+	}
+	if status.IsStuck {
+		h.add(Problem{Kind: ControllerStuck, Severity: Critical, Broker: id,
+			Text: fmt.Sprintf("changes of the metadata do not end on the controller, broker %d", id),
+			Why:  "it could not hand over to a sounder voter. A broker that fails now is not replaced",
+			Next: "check the disks of the voters. If these work, restart that broker"})
+	}
+	for _, slow := range status.Slow {
+		h.add(slowProblem(slow))
 	}
 }
 
