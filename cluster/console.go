@@ -15,11 +15,11 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/operate/connect"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

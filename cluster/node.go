@@ -31,7 +31,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -18,12 +18,12 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/placement"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/wire"
 )

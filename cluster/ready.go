@@ -15,9 +15,9 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/feed"
-	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
-	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // describeReport returns a value of [Broker.Reports] as JSON, as far as the caller may see it.

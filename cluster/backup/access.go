@@ -9,7 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/bucket"
-	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // duties has the workers of one term of the controller.

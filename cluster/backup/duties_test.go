@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/bucket"
-	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // A repeated sweep must also keep what the roots since its first attempt name.

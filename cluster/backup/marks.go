@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 

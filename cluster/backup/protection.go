@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 const (

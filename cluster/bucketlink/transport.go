@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
-	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // armProgram returns a script that runs the arm64 binary in QEMU.

@@ -24,7 +24,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // testbed is a cluster of three nodes. Each node has its own network namespace and its own disk, so

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // clientsHome returns the directory in which clients/install puts the clients.

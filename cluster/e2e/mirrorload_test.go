@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // This file has the topics of TestMirrorFromKafka, and the applications that use them.

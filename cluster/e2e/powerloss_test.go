@@ -23,7 +23,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/clouddisk"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/launch"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 // lossesPerDisk limits the memory of a disk, and the time to read all its records after each loss.

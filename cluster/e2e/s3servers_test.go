@@ -17,7 +17,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // javaClient is the program Steady.java. It has a producer and a consumer of Kafka's Java client,

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // supervised is a program that a test kills and suspends. Whenever it ends, it is started again, as

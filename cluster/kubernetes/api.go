@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/backoff"
-	"github.com/kraftgo/kraftgo/storage/requestlog"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/requestlog"
 )
 
 // AccountDir is where Kubernetes puts the token, the authority and the namespace of a pod.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

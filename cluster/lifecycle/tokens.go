@@ -7,8 +7,8 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/backoff"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // removeExpiredTokens removes delegation tokens that have expired: when the controller's term

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
-	"github.com/kraftgo/kraftgo/replication/burst"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/burst"
 )
 
 // Listener accepts client connections on one address.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // Piece is a part of a response: bytes, or a range of a file.

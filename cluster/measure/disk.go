@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 	"github.com/kraftgo/kraftgo/storage/room"
 )
 

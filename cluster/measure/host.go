@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // Process has the limits of a process, and how much the process uses. A number is 0 if it is not

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // Disk measures a directory, and leaves no file in it. It also removes the file of an earlier

@@ -14,7 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

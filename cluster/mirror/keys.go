@@ -8,8 +8,8 @@ import (
 	"maps"
 	"math"
 
-	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/replication/replica"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/mutant"

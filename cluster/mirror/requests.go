@@ -16,8 +16,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/plural"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/notebook"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // The offsets of groups can be ahead of a whole topic: one that is copied anew or could not be created, or one that a

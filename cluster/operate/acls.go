@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // AnyHost is the host of an ACL for clients at every address.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // Balancer says what the balancer of a kraftgo cluster does.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/requestlog"
+	"github.com/kraftgo/kraftgo/storage/base/requestlog"
 )
 
 // AdminLogin is the login for nodes whose admin listener asks for one. The user and the password

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // checkedTopicSettings are the settings of topics that the rules below look at.

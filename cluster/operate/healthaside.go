@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 func asideNotice(broker int32, r measure.Room) Problem {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 func init() { assessWith(problems.Backup, (*Health).assessBackup) }

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // protectsCompactedTopics reports whether raising [LevelFeature] from one level to another makes the

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 func init() { assessWith(problems.Connections, eachBroker((*Health).assessConnections)) }

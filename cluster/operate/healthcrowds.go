@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 func (h *Health) assessCrowds(broker int32, c measure.Connections) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 func init() { assessWith(problems.Duties, eachBroker((*Health).assessDuties)) }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 func TestAFailingDutyIsToldOnce(t *testing.T) {

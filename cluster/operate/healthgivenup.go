@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 func (h *Health) assessGivenUp(list []backupstatus.GivenUp) {

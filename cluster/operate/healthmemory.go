@@ -5,7 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 func init() { assessWith(problems.Memory, eachBroker((*Health).assessMemory)) }

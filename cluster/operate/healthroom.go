@@ -7,7 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 func init() { assessWith(problems.Room, eachBroker((*Health).assessRoom)) }

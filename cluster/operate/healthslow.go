@@ -7,8 +7,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 func init() { assessWith(problems.Speed, eachBroker((*Health).assessSpeed)) }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 var mirrorCall = admincall.Mirror[MirrorRequest, MirrorResponse]()

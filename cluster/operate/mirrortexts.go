@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // Summary says in words what a mirror with these options copies.

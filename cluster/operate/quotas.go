@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/quota"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // The keys of a [QuotaEntity].

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata/config"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // Resource is what settings belong to: a topic, a group or a broker. With the type broker and no

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // TransactionState is the state of a transactional id at its coordinator.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/kraftgo/kraftgo/storage/requestlog"
+	"github.com/kraftgo/kraftgo/storage/base/requestlog"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

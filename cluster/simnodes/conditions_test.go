@@ -20,7 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
 	"github.com/kraftgo/kraftgo/wire"

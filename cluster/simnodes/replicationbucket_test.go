@@ -15,7 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
 )
 

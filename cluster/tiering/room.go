@@ -8,7 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 // A disk is measured every roomInterval, or every shortInterval if less than four times its headroom is free.

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 // floodBench has the flags of 'bench flood'.

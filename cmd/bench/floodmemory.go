@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 // memoryWatch samples the memory of three nodes.

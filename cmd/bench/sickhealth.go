@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 // The signs that a node was set aside: in the controller's log, and in the cluster's health.

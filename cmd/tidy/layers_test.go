@@ -13,7 +13,7 @@ import (
 // a new package is in the layer of its parent.
 var layers = []struct{ name, patterns string }{
 	{"protocol", "wire"},
-	{"utilities", "storage/backoff storage/duty storage/pace storage/platform storage/requestlog storage/spareprocs storage/vfs"},
+	{"utilities", "storage/base storage/pace storage/vfs"},
 	{"storage", "storage"},
 	{"replication", "replication"},
 	{"coordinators", "coordinator"},

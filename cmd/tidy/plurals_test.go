@@ -39,7 +39,7 @@ var allowedPlurals = map[string][]string{
 	"metadata/control/voters.go": {"%d voters, %d are wanted"},
 }
 
-// A message does not say "1 partitions": its plurals come from the package metadata/plural.
+// A message does not say "1 partitions": its plurals come from the package storage/base/plural.
 func TestPluralsAgreeWithCounts(t *testing.T) {
 	used := map[[2]string]bool{} // by file and part
 	for _, f := range tree(t) {

@@ -11,7 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
 	"github.com/kraftgo/kraftgo/coordinator/groups/streams"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/record"

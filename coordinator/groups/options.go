@@ -7,7 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )

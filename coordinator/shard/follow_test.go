@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

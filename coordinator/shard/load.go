@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 // MaxLoadWait is how long a shard may load its state before the waiting requests are refused. Most

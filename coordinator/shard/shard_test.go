@@ -12,7 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/shard/shardtest"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 	"github.com/kraftgo/kraftgo/wire/mutant"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // These steps of a plan must find a place for a replica, whatever that does to the balance.

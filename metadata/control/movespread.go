@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // spreadReplicas is one round of the goal Spread for replicas. The first begins with the moves that

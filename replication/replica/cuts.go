@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication"
-	"github.com/kraftgo/kraftgo/replication/burst"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/base/burst"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/replication/burst"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/burst"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

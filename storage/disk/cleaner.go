@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/clean"
-	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/pace"
 	"github.com/kraftgo/kraftgo/wire"
 )

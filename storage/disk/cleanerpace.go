@@ -3,7 +3,7 @@ package disk
 import (
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // pacer returns a function that is called after each portion of a cleaning. The function waits for

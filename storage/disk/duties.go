@@ -3,7 +3,7 @@ package disk
 import (
 	"context"
 
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // duties has the workers through which a directory reports its background work.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/storage/duty"
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"

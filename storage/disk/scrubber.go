@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 	"github.com/kraftgo/kraftgo/storage/format"
-	"github.com/kraftgo/kraftgo/storage/platform"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/room"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/disk"
-	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 func TestFailedMovesCountUntilOneSucceedsOrNoneIsWanted(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 // shortage is about the file descriptors of the process, which all file systems share.

@@ -1,7 +1,7 @@
 package vfs
 
 import (
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // IsCold reports whether a read at a position may have to wait for the disk. On other file systems

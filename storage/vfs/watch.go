@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/spareprocs"
+	"github.com/kraftgo/kraftgo/storage/base/spareprocs"
 )
 
 // Watched is a file system that can detect that its disk hangs. A disk hangs if one of these is

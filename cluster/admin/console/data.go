@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // A page shows this much of a key or value.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 func TestTheOverviewShowsAFailingDutyUntilItSucceeds(t *testing.T) {

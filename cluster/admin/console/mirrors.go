@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // maxShownProblems bounds the list of a mirror's problems. A lost source gives each partition one.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // page is what the template "page" shows. The fields that are exported here and below are for the templates.

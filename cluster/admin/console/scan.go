@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // This file has the list of subjects, the page of an id or GUID, and the schemas on a topic's page.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 var shareColumns = []string{"Waiting", "In flight", "Dead"}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 var (

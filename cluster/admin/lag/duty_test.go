@@ -10,7 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 func TestASilentLeaderIsAFailureThatEndsWithoutAScrape(t *testing.T) {

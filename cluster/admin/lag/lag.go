@@ -12,7 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/backlog"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

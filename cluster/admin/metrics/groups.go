@@ -3,8 +3,8 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // AddGroupMetrics adds metrics of the groups with members that this broker coordinates.

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // AddLagMetrics adds metrics of how far groups are behind. The function lags returns the lags of

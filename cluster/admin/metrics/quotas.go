@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kraftgo/kraftgo/cluster/bounds"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/quota"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // maxClientsWithSeries is for each quota. Under a default quota, clients make any number of meters.

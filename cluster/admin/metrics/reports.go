@@ -11,7 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // furtherMetrics has the metrics of each report that belong to no row of [problems.Table].

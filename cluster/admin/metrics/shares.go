@@ -3,8 +3,8 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/storage/backlog"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // ShareStats has the records of a share group in a topic.

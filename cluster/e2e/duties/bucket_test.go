@@ -15,9 +15,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
-	"github.com/kraftgo/kraftgo/storage/duty"
 )
 
 // faultyStore refuses the operations that begin with a text, such as "get packs/".

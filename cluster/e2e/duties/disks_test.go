@@ -16,8 +16,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/disk"
-	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 func TestDutiesWithoutWorkHaveEvidence(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 func TestMain(m *testing.M) { nodetest.Main(m) }

@@ -11,7 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 func TestRightsDecideWhatTheHealthShowsOfADuty(t *testing.T) {

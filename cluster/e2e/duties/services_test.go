@@ -18,7 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 func TestAFailingMirrorIsToldOnceUntilItIsPaused(t *testing.T) {

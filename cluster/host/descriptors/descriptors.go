@@ -7,7 +7,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // Limit returns how many descriptors the process may have; 0: not known.

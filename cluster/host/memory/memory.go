@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // Limit returns how many bytes this process may use: the memory of the machine, or the smallest

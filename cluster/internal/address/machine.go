@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // lookupTimeout bounds the lookup of one name.

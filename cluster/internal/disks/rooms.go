@@ -10,8 +10,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/disk"
-	"github.com/kraftgo/kraftgo/storage/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/storage/room"
 )

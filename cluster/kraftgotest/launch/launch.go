@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // Process is a child process. Callers must not call Cmd.Wait.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 )
 
 // variable turns the second tier on, with any value.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/storage/requestlog"
+	"github.com/kraftgo/kraftgo/storage/base/requestlog"
 )
 
 // Client reaches the workers of one cluster of Connect. Any goroutine may call its methods.

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // Plan is the difference between files and a cluster.

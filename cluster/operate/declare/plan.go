@@ -12,7 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 // Options say what a plan may do.

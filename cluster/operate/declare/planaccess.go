@@ -13,7 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // planAccess plans users and ACLs. They go together, since ACLs decide which users are kept,

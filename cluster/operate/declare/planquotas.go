@@ -10,7 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // entityID returns a text that differs for any two entities.

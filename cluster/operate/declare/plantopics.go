@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 func (p *planner) planTopics(ctx context.Context) error {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // maxConcurrentLogins is how many passwords are checked at a time.

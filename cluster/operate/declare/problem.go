@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // Place is a line of a file. Its zero value stands for something that is in no file.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 func TestAnExportIsWrittenAsItWasRead(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/notebook"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // The reports, in the order in which the health check assesses them. Clock follows Room, whose advice

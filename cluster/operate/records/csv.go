@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // CSVOptions are the flags for CSV.

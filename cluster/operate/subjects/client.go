@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/requestlog"
+	"github.com/kraftgo/kraftgo/storage/base/requestlog"
 )
 
 // Options say where a registry is, and how to log in to it.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // GrantNames fills in the 'kraftgo acl grant' commands that a denial advises. A grant has the command's words

@@ -8,8 +8,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // This file finds the ACLs and quotas that brokers store, and that do not match what they seem to.

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
-	"github.com/kraftgo/kraftgo/storage/requestlog"
+	"github.com/kraftgo/kraftgo/storage/base/requestlog"
 )
 
 // tokenSource gets the tokens with which OAUTHBEARER logs in: from a file, or from an endpoint that

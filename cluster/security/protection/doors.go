@@ -15,9 +15,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
 	"github.com/kraftgo/kraftgo/cluster/registry"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // This file makes the doors for HTTP. Package door has the table of what each one takes.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
-	"github.com/kraftgo/kraftgo/storage/backoff"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 

@@ -23,7 +23,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // This file has the protection of the listeners for clients: encryption and authentication.

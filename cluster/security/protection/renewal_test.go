@@ -10,7 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 func TestARenewalFailsUntilTheCertificateCanBeWritten(t *testing.T) {

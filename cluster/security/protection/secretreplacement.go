@@ -20,7 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/feed"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // The secret of a cluster can be replaced by a new one while the cluster runs. To do this, the

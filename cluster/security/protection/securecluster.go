@@ -10,9 +10,9 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

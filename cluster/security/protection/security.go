@@ -12,7 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // Options has what the protection needs of its node.

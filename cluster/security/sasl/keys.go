@@ -24,8 +24,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/backoff"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 const (

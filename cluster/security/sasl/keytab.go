@@ -11,7 +11,7 @@ import (
 
 	"github.com/jcmturner/gokrb5/v8/keytab"
 
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // keytabInterval is the shortest time between two reads of a keytab.

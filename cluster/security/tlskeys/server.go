@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/duty"
+	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // checkInterval is how often a [ListenerKeys] looks for changed files.

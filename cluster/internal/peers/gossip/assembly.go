@@ -16,7 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/lobby"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )

@@ -15,8 +15,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/lobby"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
-	"github.com/kraftgo/kraftgo/storage/backoff"
-	"github.com/kraftgo/kraftgo/storage/platform"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 // Seeds are the gossip addresses of other nodes that a node is started with. The node asks them for

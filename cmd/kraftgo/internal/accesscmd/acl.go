@@ -10,11 +10,11 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 const aclWordsHelp = `

@@ -12,10 +12,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // storePassword is the password of the PKCS12 files. Java does not read such a file without a

@@ -13,7 +13,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sso"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -22,6 +21,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 const defaultScopes = "openid,offline_access"

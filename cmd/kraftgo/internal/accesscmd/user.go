@@ -12,7 +12,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -20,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 const bothMechanisms = "both"

@@ -15,7 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 func balanceCommand() *cli.Command {

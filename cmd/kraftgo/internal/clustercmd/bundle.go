@@ -21,7 +21,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 const bundleHelp = `Example:

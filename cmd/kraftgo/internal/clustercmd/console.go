@@ -18,7 +18,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/host/ports"
 	workers "github.com/kraftgo/kraftgo/cluster/operate/connect"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -26,6 +25,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // ConsoleCommand returns 'kraftgo console'.

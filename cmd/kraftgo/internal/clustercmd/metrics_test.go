@@ -14,8 +14,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 var (

@@ -17,7 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // givenPlan is a plan that was read from a file.

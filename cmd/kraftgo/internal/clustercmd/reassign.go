@@ -19,7 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/moving"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // ReassignCommand returns 'kraftgo reassign'.

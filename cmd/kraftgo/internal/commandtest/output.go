@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // LockedBuffer is a buffer for standard error. The goroutines of client libraries can write to it

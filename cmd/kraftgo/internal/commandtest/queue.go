@@ -15,7 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // Queue is a topic with one partition, and the names of a share group and of a dead letter topic.

@@ -6,10 +6,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // Keys of [cli.App.Metadata].

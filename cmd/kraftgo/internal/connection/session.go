@@ -18,7 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/storage/requestlog"
+	"github.com/kraftgo/kraftgo/storage/base/requestlog"
 )
 
 // VerboseFlag returns --verbose. [Flags] has it; commands that only send HTTP requests add it themselves.

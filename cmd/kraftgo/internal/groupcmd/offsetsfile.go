@@ -16,9 +16,9 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // A file of offsets has a line for each partition: topic,partition,offset. A file of several groups

@@ -11,7 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // Flags returns the flags of a command that moves replicas: its own, and then those that

@@ -12,8 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // FormatFlag returns the flag of every command that prints data, except consume, whose records have

@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // The file of --command-config is often that of a running application, borrowed for its login. This

@@ -18,7 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 const benchHelp = "\n\nWithout TOPIC, a topic is created for the measurement, and deleted after it.\nCtrl-C ends the measurement early, with the result so far."

@@ -27,7 +27,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // pollTimeout is how long a run with --until or --last waits for records in one poll. Compaction

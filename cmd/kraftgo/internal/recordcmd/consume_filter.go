@@ -13,7 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // readFilter returns the filter that the flags describe.

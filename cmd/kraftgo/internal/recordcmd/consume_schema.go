@@ -14,11 +14,11 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // readDecodeFlags sets r.schemas if the user has named a registry, and r.usesOwnRegistry for

@@ -22,7 +22,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 const copyHelp = `Example:

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // refusalWatcher finds out why a broker has answered a producer of one topic with INVALID_RECORD.

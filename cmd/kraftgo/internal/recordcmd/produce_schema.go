@@ -9,11 +9,11 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // encodeFlags returns a command's own flags, followed by those that choose schemas.

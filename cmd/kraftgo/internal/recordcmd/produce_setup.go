@@ -17,7 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // maxLineBytes is the highest value of --max-line-bytes. No Kafka request may be larger.

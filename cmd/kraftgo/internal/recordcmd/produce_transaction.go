@@ -13,9 +13,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // transaction is the transaction in which a run of 'kraftgo produce' writes all its records.

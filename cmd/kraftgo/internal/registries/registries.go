@@ -12,10 +12,10 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // Flags returns a command's own flags, followed by those that say where the registry is.

@@ -13,7 +13,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
@@ -21,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/schemacmd"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/spelling"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // completionScripts has a script for each shell. The script calls the hidden command __complete

@@ -12,9 +12,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/schemas/compatibility"
 	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // This file has the warnings and the advice of the commands register and check.

@@ -9,10 +9,10 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 func schemaAmbiguousCommand() *cli.Command {

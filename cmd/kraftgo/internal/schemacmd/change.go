@@ -13,7 +13,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/compatibility"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -21,7 +20,8 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // This file has the schema commands delete, level, mode and import.

@@ -14,11 +14,11 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/compatibility"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // This file reads schemas from files, and has the commands register and check.

@@ -15,12 +15,12 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/compatibility"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // This file has the schema commands that only read: list, show and diff.

@@ -21,11 +21,11 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/bucketcmd"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // NodeFlags returns the flags of every command that runs a node. Most of them set one setting of

@@ -10,10 +10,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // RecoverCommand returns 'kraftgo cluster recover'.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
-	"github.com/kraftgo/kraftgo/storage/spareprocs"
+	"github.com/kraftgo/kraftgo/storage/base/spareprocs"
 )
 
 // monitorSetting is a setting in GODEBUG. With it, the monitor thread of the Go runtime (sysmon)

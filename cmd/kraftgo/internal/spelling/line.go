@@ -6,8 +6,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // line is the command line of a command that connects to a cluster.

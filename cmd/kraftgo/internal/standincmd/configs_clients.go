@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // This file is kafka-configs for users and clients, which have quotas and passwords in place of settings.

@@ -18,11 +18,11 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kafkaimage"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
-	"github.com/kraftgo/kraftgo/storage/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // clientSettings returns the settings from a tool's flags, and from Java's options in the environment.

@@ -20,10 +20,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 const consumerFlags = "bootstrap-server= command-config|consumer.config= command-property|consumer-property=... topic= include|whitelist= " +

@@ -12,9 +12,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 const groupsFlags = "bootstrap-server= command-config= list describe delete reset-offsets group=... all-groups offsets members state " +

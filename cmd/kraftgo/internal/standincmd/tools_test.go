@@ -9,7 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kafkaimage"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
-	"github.com/kraftgo/kraftgo/storage/requestlog"
+	"github.com/kraftgo/kraftgo/storage/base/requestlog"
 )
 
 const standIn = "stand-in -- "

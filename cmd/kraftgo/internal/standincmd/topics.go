@@ -14,8 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 const topicsFlags = "bootstrap-server= command-config= list create describe alter delete topic= partitions= replication-factor= config=... " +

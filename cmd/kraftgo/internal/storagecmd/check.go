@@ -15,7 +15,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/storage/inspect/decode"
 	"github.com/kraftgo/kraftgo/wire"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/wire"
 )

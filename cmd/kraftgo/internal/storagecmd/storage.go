@@ -11,9 +11,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/inspect"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/storage/vfs"

@@ -3,7 +3,7 @@ package terminal
 import (
 	"io"
 
-	"github.com/kraftgo/kraftgo/cluster/security/escape"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // JSONWriter escapes the control characters that JSON may have.

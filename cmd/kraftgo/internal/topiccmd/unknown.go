@@ -6,7 +6,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
-	"github.com/kraftgo/kraftgo/metadata/plural"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // warnOfUnknownSettings names the topics whose settings the user may not see.
