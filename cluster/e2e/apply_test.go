@@ -65,7 +65,7 @@ func TestApplyToKafka(t *testing.T) {
 		t.Helper()
 		eventually(t, want, func() error { return run(input, code, want, args...) })
 	}
-	text, err := os.ReadFile("../operate/declare/testdata/cluster.yaml")
+	text, err := os.ReadFile("../../cmd/kraftgo/internal/declare/testdata/cluster.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

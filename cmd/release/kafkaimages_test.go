@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/kafkaimage"
+	"github.com/kraftgo/kraftgo/cmd/internal/kafkaimage"
 )
 
 // kafkaFiles are the Compose files for Kafka's images in testdata/compose.

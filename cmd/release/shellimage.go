@@ -4,7 +4,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/kafkaimage"
+	"github.com/kraftgo/kraftgo/cmd/internal/kafkaimage"
 )
 
 // shellUser is the user of the image with a shell. Apache's and Confluent's images have the same one, so

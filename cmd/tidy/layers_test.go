@@ -18,12 +18,12 @@ var layers = []struct{ name, patterns string }{
 	{"replication", "replication"},
 	{"coordinators", "coordinator"},
 	{"metadata", "metadata"},
-	{"clients and shared libraries", `cluster/auth cluster/bounds cluster/buildinfo cluster/host cluster/kafkaimage
-		cluster/kubernetes cluster/measure cluster/operate cluster/schemas cluster/security`},
+	{"clients and shared libraries", `cluster/auth cluster/bounds cluster/buildinfo cluster/host
+		cluster/measure cluster/operate cluster/schemas cluster/security`},
 	{"parts of a node", "cluster/*"},
 	{"request handlers", "cluster/api"},
 	{"node", "cluster cluster/internal/laststart cluster/security/protection"},
-	{"command libraries", "cmd/kraftgo/*"},
+	{"command libraries", "cmd/internal cmd/kraftgo/*"},
 	{"commands", "cmd/kraftgo cmd/kraftgo/internal/root cmd/kraftgo/internal/*cmd"},
 	// The last two layers are above the product, so that its binary contains neither.
 	{"test support", `cluster/e2e cluster/kraftgotest cluster/sim cluster/simnodes cluster/internal/golden
@@ -77,7 +77,7 @@ func importViolation(importer, imported string) string {
 }
 
 func isForPurePackage(importer, imported string) bool {
-	if importer == "cluster/kafkaimage" && imported == "cluster/security/sasl" {
+	if importer == "cmd/internal/kafkaimage" && imported == "cluster/security/sasl" {
 		return true // for its parser of JAAS configurations
 	}
 	return slices.Contains(purePackages, imported) || isWithin(imported, "wire")

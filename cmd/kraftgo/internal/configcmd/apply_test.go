@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/operate/declare"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/declare"
 )
 
 // applies runs 'kraftgo apply' on a text. It must end with code, and print the texts on either stream.

@@ -12,7 +12,7 @@ import (
 func TestAnAppliedExportGivesAnEqualExport(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
-	const sample = "../../../../cluster/operate/declare/testdata/cluster.yaml"
+	const sample = "../declare/testdata/cluster.yaml"
 	want, err := os.ReadFile(sample)
 	if err != nil {
 		t.Fatal(err)

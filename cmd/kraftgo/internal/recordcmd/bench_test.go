@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/operate/loadtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/loadtest"
 )
 
 // Each measurement makes a topic of its own, reports what it has measured, and deletes the topic.

@@ -5,7 +5,7 @@ package servecmd
 import (
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/kafkaimage"
+	"github.com/kraftgo/kraftgo/cmd/internal/kafkaimage"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 )
 

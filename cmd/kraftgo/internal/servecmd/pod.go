@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/kubernetes"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/kubernetes"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/kafkaimage"
+	"github.com/kraftgo/kraftgo/cmd/internal/kafkaimage"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/servecmd"
 )
 
