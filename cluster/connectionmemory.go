@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
-	"github.com/kraftgo/kraftgo/cluster/listen"
+	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 	"github.com/kraftgo/kraftgo/cluster/settings"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
-	"github.com/kraftgo/kraftgo/cluster/backup"
+	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
 	"github.com/kraftgo/kraftgo/coordinator/groups"

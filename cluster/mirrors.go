@@ -5,9 +5,9 @@ import (
 	"errors"
 	"net"
 
-	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
+	"github.com/kraftgo/kraftgo/cluster/serve/api"
 )
 
 // openMirrors starts the mirrors, which need the partitions, the coordinators and the handlers of requests.

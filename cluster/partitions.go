@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/backup"
-	"github.com/kraftgo/kraftgo/cluster/bucketlink"
+	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
+	"github.com/kraftgo/kraftgo/cluster/bucket/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/internal/disks"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"

@@ -4,10 +4,10 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
-	"github.com/kraftgo/kraftgo/cluster/registry"
+	"github.com/kraftgo/kraftgo/cluster/schemas/registry"
+	"github.com/kraftgo/kraftgo/cluster/serve/api"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )

@@ -3,7 +3,7 @@ package cluster
 import (
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/bucketlink"
+	"github.com/kraftgo/kraftgo/cluster/bucket/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/duty"

@@ -3,9 +3,9 @@ package cluster
 import (
 	"errors"
 
-	"github.com/kraftgo/kraftgo/cluster/backup"
+	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
+	"github.com/kraftgo/kraftgo/cluster/bucket/tiering"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
-	"github.com/kraftgo/kraftgo/cluster/tiering"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/tier"
 	"github.com/kraftgo/kraftgo/storage/vfs"

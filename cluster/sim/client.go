@@ -145,7 +145,7 @@ func (p *producer) renewProducerID() {
 	p.batch = append([]byte(nil), rebuilt...)
 }
 
-// produce handles a produce request, as cluster/api does. It calls done when the outcome is known,
+// produce handles a produce request, as cluster/serve/api does. It calls done when the outcome is known,
 // which may be in a later event.
 func (p *process) produce(facts *partitionFacts, data []byte, numbers []uint64, acks replica.Acks, done func(replica.Outcome)) {
 	w := p.broker.world

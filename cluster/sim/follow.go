@@ -140,7 +140,7 @@ func (h *localReplica) handleFetchResponse(q replica.FollowerFetch, a fetchRespo
 	return action != replication.Retry && action != replication.Wait
 }
 
-// serveFetch handles a follower's fetch, as cluster/api does. If the response would have no records
+// serveFetch handles a follower's fetch, as cluster/serve/api does. If the response would have no records
 // and no news for the follower, it is sent later, at the latest after fetchWait.
 func (p *process) serveFetch(id logKey, f *fetch) {
 	h := p.replicas[id]

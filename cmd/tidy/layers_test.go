@@ -20,8 +20,8 @@ var layers = []struct{ name, patterns string }{
 	{"metadata", "metadata"},
 	{"clients and shared libraries", `cluster/auth cluster/bounds cluster/buildinfo cluster/host
 		cluster/measure cluster/operate cluster/schemas cluster/security`},
-	{"parts of a node", "cluster/*"},
-	{"request handlers", "cluster/api"},
+	{"parts of a node", "cluster/* cluster/schemas/registry"},
+	{"request handlers", "cluster/serve/api"},
 	{"node", "cluster cluster/internal/laststart cluster/security/protection"},
 	{"command libraries", "cmd/internal cmd/kraftgo/*"},
 	{"commands", "cmd/kraftgo cmd/kraftgo/internal/root cmd/kraftgo/internal/*cmd"},

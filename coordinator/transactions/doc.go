@@ -13,8 +13,8 @@
 // partition has its marker, or does not exist any more.
 //
 // The outcome is final once its record is committed. When a leader has appended the marker
-// (cluster/api/markers.go), the last stable offset can advance. In __consumer_offsets, the marker
-// commits or drops the pending offsets. ACLs are checked beforehand, in cluster/api/transactions.go.
+// (cluster/serve/api/markers.go), the last stable offset can advance. In __consumer_offsets, the marker
+// commits or drops the pending offsets. ACLs are checked beforehand, in cluster/serve/api/transactions.go.
 //
 // # Speed
 //

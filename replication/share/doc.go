@@ -1,5 +1,5 @@
 // Package share decides which record of a partition goes to which member of a share group (KIP-932).
-// It is pure: package cluster/shares drives it on the partition's leader, reads the log for it, and
+// It is pure: package cluster/serve/shares drives it on the partition's leader, reads the log for it, and
 // has its [Progress] stored.
 //
 // A [Queue] has only the records that are not finished, as ranges. All other records below its end

@@ -10,7 +10,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/bucketlink"
+	"github.com/kraftgo/kraftgo/cluster/bucket/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"

@@ -3,8 +3,8 @@ package protection
 import (
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/api"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/serve/api"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/door"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
-	"github.com/kraftgo/kraftgo/cluster/registry"
+	"github.com/kraftgo/kraftgo/cluster/schemas/registry"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/escape"

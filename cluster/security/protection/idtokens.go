@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/api"
+	"github.com/kraftgo/kraftgo/cluster/serve/api"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
