@@ -40,7 +40,7 @@ soak *STEPS:
 
 # real nodes and clients with every feature, on networks and disks that fail, in simulated time: SEEDS runs
 sim-nodes SEEDS="1000" FIRST="0":
-    GOGC=400 SIM_DATA_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest -tags synctests ./cluster/simnodes -run SimulatedClusters -v -timeout 4h
+    GOGC=400 SIM_DATA_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest -tags synctests ./cluster/tests/simnodes -run SimulatedClusters -v -timeout 4h
 
 # every fuzz target for a time
 fuzz TIME="60s":
@@ -67,32 +67,32 @@ explore RUN="full":
 # whole clusters in one goroutine, under faults, replayable to the byte: SEEDS runs
 [group('simulations and models')]
 sim SEEDS="5000" FIRST="0":
-    SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest ./cluster/sim -run 'TestSimulate$' -v -timeout 60m
+    SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest ./cluster/tests/sim -run 'TestSimulate$' -v -timeout 60m
 
 # the trace of one seed of `sim`
 [group('simulations and models')]
 sim-seed N:
-    SIM_SEED={{N}} go test ./cluster/sim -run 'TestSimulateOne$' -v
+    SIM_SEED={{N}} go test ./cluster/tests/sim -run 'TestSimulateOne$' -v
 
 # one seed of `sim` twice: the traces must be the same to the byte
 [group('simulations and models')]
 sim-twice N:
-    SIM_SEED={{N}} go test ./cluster/sim -run 'TestSimulateTwice$' -v
+    SIM_SEED={{N}} go test ./cluster/tests/sim -run 'TestSimulateTwice$' -v
 
 # the metadata plane (raft, feed, gossip, heartbeats, fencing) of whole clusters under random faults, in simulated time: SEEDS runs
 [group('simulations and models')]
 sim-metadata SEEDS="2000" FIRST="0":
-    GOGC=400 SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest ./cluster/simnodes -run SimulatedMetadata -v -timeout 60m
+    GOGC=400 SIM_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest ./cluster/tests/simnodes -run SimulatedMetadata -v -timeout 60m
 
 # clusters with a backup that start from old copies, lose their only replicas and recover their quorum: SEEDS runs
 [group('simulations and models')]
 sim-histories SEEDS="300" FIRST="0":
-    GOGC=400 SIM_HISTORY_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest -tags synctests ./cluster/simnodes -run SimulatedHistories -v -timeout 4h
+    GOGC=400 SIM_HISTORY_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest -tags synctests ./cluster/tests/simnodes -run SimulatedHistories -v -timeout 4h
 
 # one seed of `sim-nodes` TIMES times, with the whole logs of the nodes if it fails (a seed fixes the faults, not the order of goroutines)
 [group('simulations and models')]
 sim-nodes-seed N TIMES="10":
-    GOGC=400 SIM_DATA_SEEDS=1 SIM_FIRST={{N}} SIM_LOG_LINES=100000 go test -tags synctests ./cluster/simnodes -count {{TIMES}} -run SimulatedClusters -failfast
+    GOGC=400 SIM_DATA_SEEDS=1 SIM_FIRST={{N}} SIM_LOG_LINES=100000 go test -tags synctests ./cluster/tests/simnodes -count {{TIMES}} -run SimulatedClusters -failfast
 
 # known mistakes: the simulations or the explorer must find each; prints the rule that each broke
 [group('simulations and models')]
@@ -102,132 +102,132 @@ mutants *NUMBERS:
 # `sim-nodes` with a known mistake (M1, M7, or M31 to M35) in the code, until a seed finds it: for M7, after a thousand seeds or so
 [group('simulations and models')]
 mutant-nodes M="7" SEEDS="8000":
-    ! GOGC=400 MUTANT={{M}} SIM_DATA_SEEDS={{SEEDS}} go test -tags synctests,mutant ./cluster/simnodes -count 1 -run SimulatedClusters -failfast -timeout 60m
+    ! GOGC=400 MUTANT={{M}} SIM_DATA_SEEDS={{SEEDS}} go test -tags synctests,mutant ./cluster/tests/simnodes -count 1 -run SimulatedClusters -failfast -timeout 60m
 
 # three real brokers with a disk and a network each, under every fault there is, with the workload and the checks of `sim-nodes` (as root; needs iptables and ping). CHAOS_SECURE=1: over SASL_SSL
 [group('faults on real nodes')]
 chaos SECONDS="1200":
-    CHAOS_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run 'TestChaos$|TestRouter' -v -timeout 180m
+    CHAOS_SECONDS={{SECONDS}} .ci/gotest ./cluster/tests/e2e -run 'TestChaos$|TestRouter' -v -timeout 180m
 
 # the metadata of real nodes under faults, a long partition of the network, and disturbances that must cause no failover (as root)
 [group('faults on real nodes')]
 chaos-metadata SECONDS="600":
-    METADATA_CHAOS_SECONDS={{SECONDS}} LONG_PARTITION_SECONDS={{SECONDS}} DISTURBANCE_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run 'TestMetadataChaos|TestLongPartition|TestDisturbances' -v -timeout 180m
+    METADATA_CHAOS_SECONDS={{SECONDS}} LONG_PARTITION_SECONDS={{SECONDS}} DISTURBANCE_SECONDS={{SECONDS}} .ci/gotest ./cluster/tests/e2e -run 'TestMetadataChaos|TestLongPartition|TestDisturbances' -v -timeout 180m
 
 # 20 share consumers that accept, release, reject and die, under the faults of `chaos` (as root; needs iptables and ping)
 [group('faults on real nodes')]
 chaos-shares SECONDS="600":
-    SHARE_CHAOS_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run TestShareChaos -v -timeout 180m
+    SHARE_CHAOS_SECONDS={{SECONDS}} .ci/gotest ./cluster/tests/e2e -run TestShareChaos -v -timeout 180m
 
 # Kafka Streams counts while nodes and the server of the backup (seaweedfs, garage or azurite) fail for SECONDS; then the cluster is deleted and restored (needs Java, Maven and micromamba)
 [group('faults on real nodes')]
 chaos-backup SECONDS="600" SERVER="seaweedfs":
-    cluster/e2e/clients/install connect {{SERVER}}
-    BACKUP_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,{{SERVER}} .ci/gotest ./cluster/e2e -run 'TestBackup(Chaos|StoreOnS3Servers)/{{SERVER}}' -v -timeout 180m
+    cluster/tests/e2e/clients/install connect {{SERVER}}
+    BACKUP_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,{{SERVER}} .ci/gotest ./cluster/tests/e2e -run 'TestBackup(Chaos|StoreOnS3Servers)/{{SERVER}}' -v -timeout 180m
 
 # three real brokers with a round trip of MS between them: no election under load, and the latency and pauses of a producer (as root)
 [group('faults on real nodes')]
 distance SECONDS="600" MS="70":
-    DISTANCE_SECONDS={{SECONDS}} DISTANCE_MS={{MS}} .ci/gotest ./cluster/e2e -run TestDistantNodes -v -timeout 180m
+    DISTANCE_SECONDS={{SECONDS}} DISTANCE_MS={{MS}} .ci/gotest ./cluster/tests/e2e -run TestDistantNodes -v -timeout 180m
 
 # a secure cluster with every feature in use is upgraded from the last release, meets one lasting fault after the other, and is restored (as root on amd64; needs Java, Maven and micromamba)
 [group('faults on real nodes')]
 left-alone MINUTES="90":
-    cluster/e2e/clients/install streams44 seaweedfs
-    ALONE_MINUTES={{MINUTES}} KRAFTGO_CLIENTS=streams44,seaweedfs .ci/gotest ./cluster/e2e -run TestLeftAlone -v -timeout $(({{MINUTES}} + 60))m
+    cluster/tests/e2e/clients/install streams44 seaweedfs
+    ALONE_MINUTES={{MINUTES}} KRAFTGO_CLIENTS=streams44,seaweedfs .ci/gotest ./cluster/tests/e2e -run TestLeftAlone -v -timeout $(({{MINUTES}} + 60))m
 
 # GB are written to three nodes with disks of 1 GB and read back by three clients, while nodes are killed (needs root, Java, Maven and Python)
 [group('faults on real nodes')]
 tiering GB="5":
-    cluster/e2e/clients/install tools librdkafka
-    TIERING_GB={{GB}} KRAFTGO_CLIENTS=tools,librdkafka .ci/gotest ./cluster/e2e -run TestTieringOnSmallDisks -v -timeout 60m
+    cluster/tests/e2e/clients/install tools librdkafka
+    TIERING_GB={{GB}} KRAFTGO_CLIENTS=tools,librdkafka .ci/gotest ./cluster/tests/e2e -run TestTieringOnSmallDisks -v -timeout 60m
 
 # damaged logs on one of three nodes, and the death of another
 [group('faults on real nodes')]
 suspects CASES="100":
-    SUSPECT_CASES={{CASES}} SUSPECT_SEED=${SUSPECT_SEED:-$(date +%s)} .ci/gotest ./cluster/e2e -run TestSuspectLogs -v -timeout 60m
+    SUSPECT_CASES={{CASES}} SUSPECT_SEED=${SUSPECT_SEED:-$(date +%s)} .ci/gotest ./cluster/tests/e2e -run TestSuspectLogs -v -timeout 60m
 
 # bits flipped in the logs of three nodes under load, and in every kind of file of one node, which must be found and repaired
 [group('faults on real nodes')]
 flips COUNT="200":
-    SCRUB_FLIPS={{COUNT}} FILE_FLIPS=$(({{COUNT}} / 10)) SCRUB_SEED=${SCRUB_SEED:-$(date +%s)} .ci/gotest ./cluster/e2e/disks -run FlippedBit -v -timeout 60m
+    SCRUB_FLIPS={{COUNT}} FILE_FLIPS=$(({{COUNT}} / 10)) SCRUB_SEED=${SCRUB_SEED:-$(date +%s)} .ci/gotest ./cluster/tests/e2e/disks -run FlippedBit -v -timeout 60m
 
 # one of four nodes is taken out under load, or killed and replaced, with MB megabytes of records
 [group('faults on real nodes')]
 decommission MB="2048":
-    DECOMMISSION_MB={{MB}} BEFORE_SECONDS=20 .ci/gotest ./cluster/e2e -run 'TestDecommissionUnderLoad|TestReplicasOfAKilledBrokerAreRecreated' -v -timeout 60m
+    DECOMMISSION_MB={{MB}} BEFORE_SECONDS=20 .ci/gotest ./cluster/tests/e2e -run 'TestDecommissionUnderLoad|TestReplicasOfAKilledBrokerAreRecreated' -v -timeout 60m
 
 # install what the clients of other languages need, and run all of them against a real process
 [group('clients and other counterparts')]
 clients:
-    cluster/e2e/clients/install
-    .ci/gotest ./cluster/e2e -run 'Client|SpreadAsEvenly|ApplyToKafka|ConsoleWithConnect|Serializers|RealInput|OffsetsAreCompacted' -skip TheirDefaults -v -timeout 60m
+    cluster/tests/e2e/clients/install
+    .ci/gotest ./cluster/tests/e2e -run 'Client|SpreadAsEvenly|ApplyToKafka|ConsoleWithConnect|Serializers|RealInput|OffsetsAreCompacted' -skip TheirDefaults -v -timeout 60m
 
 # five versions of librdkafka and three of Java with their defaults, without and with client.metrics.enable (needs Java, Maven and Python)
 [group('clients and other counterparts')]
 client-defaults SECONDS="120":
-    cluster/e2e/clients/install librdkafka23 librdkafka250 librdkafka28 librdkafka2101 librdkafka java37 java390 java44
-    DEFAULTS_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run ClientsWithTheirDefaults -v -timeout 60m
+    cluster/tests/e2e/clients/install librdkafka23 librdkafka250 librdkafka28 librdkafka2101 librdkafka java37 java390 java44
+    DEFAULTS_SECONDS={{SECONDS}} .ci/gotest ./cluster/tests/e2e -run ClientsWithTheirDefaults -v -timeout 60m
 
 # groups of three clients with both protocols, at round trips of up to 600 ms (needs Java, Maven and Python)
 [group('clients and other counterparts')]
 distant-clients SECONDS="120":
-    cluster/e2e/clients/install java44 librdkafka
-    for client in java44 librdkafka kgo; do DISTANT_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run "DistantGroups/$client//ms" -v -timeout 60m || exit; done
+    cluster/tests/e2e/clients/install java44 librdkafka
+    for client in java44 librdkafka kgo; do DISTANT_SECONDS={{SECONDS}} .ci/gotest ./cluster/tests/e2e -run "DistantGroups/$client//ms" -v -timeout 60m || exit; done
 
 # Kafka's programs, Streams, Connect and Flink copy records exactly once, with SECONDS of faults each. TXN_KAFKA=1: on Apache Kafka (needs Java, Maven and Python; as root also power and networks fail)
 [group('clients and other counterparts')]
 transactions SECONDS="300":
-    cluster/e2e/clients/install tools connect flink java28 java44 librdkafka
-    TXN_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run TestTransaction -v -timeout 180m
+    cluster/tests/e2e/clients/install tools connect flink java28 java44 librdkafka
+    TXN_SECONDS={{SECONDS}} .ci/gotest ./cluster/tests/e2e -run TestTransaction -v -timeout 180m
 
 # Streams and Connect restore their state from topics that were compacted while brokers restarted (needs Java and Maven)
 [group('clients and other counterparts')]
 compacted SECONDS="60":
-    cluster/e2e/clients/install connect
-    COMPACTED_SECONDS={{SECONDS}} .ci/gotest ./cluster/e2e -run CompactedTopics -v -timeout 60m
+    cluster/tests/e2e/clients/install connect
+    COMPACTED_SECONDS={{SECONDS}} .ci/gotest ./cluster/tests/e2e -run CompactedTopics -v -timeout 60m
 
 # Kafka Streams in a streams group, and Kafka's tools; instances and brokers fail for SECONDS, near and at a round trip of 250 ms (needs Java and Maven; as root also power and networks fail)
 [group('clients and other counterparts')]
 streams SECONDS="600":
-    cluster/e2e/clients/install connect streams44 tools
-    TXN_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,streams44,tools .ci/gotest ./cluster/e2e -run 'TestStreamsGroup|TestClientToolsWithStreamsGroups' -skip AcrossCutOver -v -timeout 180m
+    cluster/tests/e2e/clients/install connect streams44 tools
+    TXN_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=connect,streams44,tools .ci/gotest ./cluster/tests/e2e -run 'TestStreamsGroup|TestClientToolsWithStreamsGroups' -skip AcrossCutOver -v -timeout 180m
 
 # an application in a streams group moves from three brokers of Kafka to kraftgo; instances, brokers and the link fail for SECONDS (needs Java and Maven)
 [group('clients and other counterparts')]
 streams-mirror SECONDS="600":
-    cluster/e2e/clients/install streams44 tools
-    STREAMS_MIRROR_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools .ci/gotest ./cluster/e2e -run TestStreamsGroupAcrossCutOver -v -timeout 180m
+    cluster/tests/e2e/clients/install streams44 tools
+    STREAMS_MIRROR_SECONDS={{SECONDS}} KRAFTGO_CLIENTS=streams44,tools .ci/gotest ./cluster/tests/e2e -run TestStreamsGroupAcrossCutOver -v -timeout 180m
 
 # applications move from three brokers of Kafka (4.4 or 2.8) with MB megabytes to kraftgo; brokers are killed and the link is cut for SECONDS; RIGHTS=least gives the mirror only those for records and offsets (needs Java, Maven and Python)
 [group('clients and other counterparts')]
 mirror MB="2000" SECONDS="0" KAFKA="4.4" RIGHTS="all":
-    cluster/e2e/clients/install tools connect kafka28 java44 librdkafka
-    MIRROR_MB={{MB}} MIRROR_FAULT_SECONDS={{SECONDS}} MIRROR_KAFKA={{KAFKA}} MIRROR_RIGHTS={{RIGHTS}} .ci/gotest ./cluster/e2e -run 'TestMirrorFromKafka|TestMirrorWithEachRight' -v -timeout 180m
+    cluster/tests/e2e/clients/install tools connect kafka28 java44 librdkafka
+    MIRROR_MB={{MB}} MIRROR_FAULT_SECONDS={{SECONDS}} MIRROR_KAFKA={{KAFKA}} MIRROR_RIGHTS={{RIGHTS}} .ci/gotest ./cluster/tests/e2e -run 'TestMirrorFromKafka|TestMirrorWithEachRight' -v -timeout 180m
 
 # random schemas beside Avro's Java library, Python's jsonschema and protoc, and random logs beside Kafka's cleaner (needs Java, Maven and Python)
 [group('clients and other counterparts')]
 oracles:
-    cluster/e2e/clients/install avro jsonschema protoc tools
+    cluster/tests/e2e/clients/install avro jsonschema protoc tools
     KRAFTGO_CLIENTS=avro,jsonschema,protoc .ci/gotest ./cluster/schemas ./cluster/schemas/{avro,protobuf,jsonschema} -timeout 60m
     KRAFTGO_KAFKA_JARS=${KRAFTGO_CLIENTS_HOME:-${XDG_CACHE_HOME:-$HOME/.cache}/kraftgo-clients}/peer/server .ci/gotest ./storage/clean -run RandomLogsLikeKafka
 
 # the console and the commands log in at npm's oidc-provider, behind nginx (needs npm and Chromium)
 [group('clients and other counterparts')]
 sign-on:
-    cluster/e2e/clients/install oidc
-    KRAFTGO_CLIENTS=oidc .ci/gotest ./cluster/e2e -run SignOnAtAnIndependent -v
+    cluster/tests/e2e/clients/install oidc
+    KRAFTGO_CLIENTS=oidc .ci/gotest ./cluster/tests/e2e -run SignOnAtAnIndependent -v
 
 # Chromium, the commands, Java and librdkafka log in at Keycloak, with three nodes behind nginx (needs npm, mvn, a JDK and Chromium)
 [group('clients and other counterparts')]
 keycloak:
-    cluster/e2e/clients/install keycloak oidc streams44 librdkafka
-    KRAFTGO_CLIENTS=keycloak,oidc,streams44,librdkafka .ci/gotest ./cluster/e2e -run SignOnAtKeycloak -v -timeout 20m
+    cluster/tests/e2e/clients/install keycloak oidc streams44 librdkafka
+    KRAFTGO_CLIENTS=keycloak,oidc,streams44,librdkafka .ci/gotest ./cluster/tests/e2e -run SignOnAtKeycloak -v -timeout 20m
 
 # logins at a real KDC (needs Debian's krb5-kdc, krb5-admin-server and krb5-user)
 [group('clients and other counterparts')]
 kerberos:
-    .ci/gotest ./cluster/e2e -run LoginByKerberos -v
+    .ci/gotest ./cluster/tests/e2e -run LoginByKerberos -v
 
 # pictures of all pages of the console in bin/screenshots, and the one of the README (needs Chromium)
 [group('console')]
@@ -246,7 +246,7 @@ console-records RECORDS="1000000":
 # the memory of a node at whose console many users have signed on, 50 of them active
 [group('console')]
 console-users USERS="1000":
-    CONSOLE_USERS={{USERS}} .ci/gotest ./cluster/e2e -run ManyUsersOfTheConsole -v
+    CONSOLE_USERS={{USERS}} .ci/gotest ./cluster/tests/e2e -run ManyUsersOfTheConsole -v
 
 # all figures of the README in one table, ours and Kafka's; takes over an hour and 10 GB of disk (needs Java, Maven and Python)
 [group('benchmarks')]
@@ -302,8 +302,8 @@ bench-shares *ARGS: build
 # the time from the join of a second instance of Kafka Streams to its first record, ours and Kafka's (needs Java and Maven)
 [group('benchmarks')]
 bench-streams JOINS="5":
-    cluster/e2e/clients/install streams44 tools
-    STREAMS_JOINS={{JOINS}} KRAFTGO_CLIENTS=streams44,tools go test ./cluster/e2e -count 1 -run TestStreamsGroupJoinBesideKafka -v -timeout 60m
+    cluster/tests/e2e/clients/install streams44 tools
+    STREAMS_JOINS={{JOINS}} KRAFTGO_CLIENTS=streams44,tools go test ./cluster/tests/e2e -count 1 -run TestStreamsGroupJoinBesideKafka -v -timeout 60m
 
 # reads of tiered records from a slow bucket and beside Kafka's plugin; start and failover with 0.5 and 5 GB (needs Java and Maven)
 [group('benchmarks')]
@@ -314,7 +314,7 @@ bench-tiering *ARGS: build
 [group('benchmarks')]
 bench-backup *ARGS: build
     go run ./cmd/bench backup -kraftgo bin/kraftgo {{ARGS}}
-    SCALE_BROKERS=100 SCALE_PARTITIONS=10000 go test -tags synctests ./cluster/simnodes -count 1 -run ScaleOf -v -timeout 1h
+    SCALE_BROKERS=100 SCALE_PARTITIONS=10000 go test -tags synctests ./cluster/tests/simnodes -count 1 -run ScaleOf -v -timeout 1h
 
 # the schema registry with 100,000 schemas, and what the validation of a record costs
 [group('benchmarks')]
@@ -334,7 +334,7 @@ bench-footprint *ARGS: build
 # the controller of 10, 30 and 100 brokers with 2,000 partitions each, in simulated time (the last needs 20 GB)
 [group('benchmarks')]
 bench-scale *BROKERS="10 30 100":
-    for n in {{BROKERS}}; do SCALE_BROKERS=$n GOMEMLIMIT=18GiB go test ./cluster/simnodes -count 1 -run 'TestScale$' -v -timeout 3h; done
+    for n in {{BROKERS}}; do SCALE_BROKERS=$n GOMEMLIMIT=18GiB go test ./cluster/tests/simnodes -count 1 -run 'TestScale$' -v -timeout 3h; done
 
 # what operators do with the packages, on this machine: containers, and a Debian with systemd (as root; needs buildah, debootstrap, systemd-nspawn, ip and kubernetes-validate)
 [group('checks of a release')]

@@ -132,7 +132,7 @@ func imageOf(t testing.TB, acls ...metadata.ACL) *metadata.Image {
 // from a fixed seed, and testdata/decisions.kafka has Kafka's decisions for them.
 //
 // If the cases change, that file must be written again. With KRAFTGO_DECISIONS=FILE the test writes
-// the cases to FILE. They are the input of cluster/e2e/clients/authorizer/Decisions.java, which
+// the cases to FILE. They are the input of cluster/tests/e2e/clients/authorizer/Decisions.java, which
 // prints Kafka's decisions.
 func TestKafkaDecidesAlike(t *testing.T) {
 	random := rand.New(rand.NewPCG(290, 1276))

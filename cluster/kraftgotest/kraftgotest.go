@@ -14,8 +14,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
-	"github.com/kraftgo/kraftgo/cluster/internal/testnodes"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/testnodes"
 )
 
 // Start founds a cluster with one node, which runs until the test ends. The parameter settings is

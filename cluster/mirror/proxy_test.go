@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/tcpproxy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )

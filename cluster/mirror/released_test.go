@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/golden"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/golden"
 )
 
 func TestReleasedMessagesKeepTheirFields(t *testing.T) {

@@ -210,7 +210,7 @@ func startEncryptedKafka(script, dir string, files keyFiles) (*broker, error) {
 	return b, err
 }
 
-// startKafka starts brokers of Apache Kafka. The parameter script is the path of cluster/e2e/peer,
+// startKafka starts brokers of Apache Kafka. The parameter script is the path of cluster/tests/e2e/peer,
 // the script with which the end-to-end tests start Kafka too. The parameter lines has lines that
 // are added to the configuration of each broker.
 func startKafka(script, dir string, brokers, cpu int, lines ...string) (*broker, error) {

@@ -91,7 +91,7 @@ func (b *cloudBench) parse(args []string) error {
 	flags.IntVar(&b.dirtyMiB, "dirty", 0, "limit of the dirty pages of each disk of kraftgo, in MiB; 0: that of the machine")
 	flags.IntVar(&b.kafkaDirtyMiB, "kafka-dirty", 64, "the same for Kafka")
 	flags.DurationVar(&b.kafkaWarmUp, "kafka-warm-up", 30*time.Second, "how long Kafka runs the loads before the first is measured, per broker")
-	flags.StringVar(&b.script, "peer", "cluster/e2e/peer", "path of the script that fetches Apache Kafka")
+	flags.StringVar(&b.script, "peer", "cluster/tests/e2e/peer", "path of the script that fetches Apache Kafka")
 	flags.BoolVar(&b.printsLogs, "logs", false, "print the warnings of the brokers, also if nothing has failed")
 	fillsMemory := flags.Bool("ballast", false, "fill free memory with the pages of a file before each run, so that no broker pays for fresh memory")
 	flags.Usage = func() {

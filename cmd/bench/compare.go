@@ -113,7 +113,7 @@ func clusterWorkloads(scale float64) []workload {
 func compareCommand(args []string) (err error) {
 	flags := flag.NewFlagSet("compare", flag.ContinueOnError)
 	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
-	script := flags.String("peer", "cluster/e2e/peer", "path of the script that runs Apache Kafka")
+	script := flags.String("peer", "cluster/tests/e2e/peer", "path of the script that runs Apache Kafka")
 	pairs := flags.Int("pairs", 5, "how many pairs of runs for each workload; a pair has one run of each broker, and the order is kraftgo, Kafka, Kafka, kraftgo and so on")
 	scale := flags.Float64("scale", 1, "size of the workloads")
 	brokers := flags.Int("brokers", 1, "1, or 3: clusters of three with replicated topics (W2, W3)")

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/acked"
 )
 
 // outage is a way in which a broker is stopped, killed, suspended or made to hang.
@@ -64,7 +64,7 @@ func failoverCommand(args []string) error {
 	f := failover{}
 	flags := flag.NewFlagSet("failover", flag.ContinueOnError)
 	flags.StringVar(&f.binary, "kraftgo", "", "path of the kraftgo binary")
-	flags.StringVar(&f.script, "peer", "cluster/e2e/peer", "path of the script that runs Apache Kafka; empty: kraftgo alone")
+	flags.StringVar(&f.script, "peer", "cluster/tests/e2e/peer", "path of the script that runs Apache Kafka; empty: kraftgo alone")
 	flags.IntVar(&f.partitions, "partitions", 60, "how many partitions the topic has, with three replicas each")
 	flags.IntVar(&f.rate, "rate", 100, "records a second to each partition")
 	flags.IntVar(&f.runs, "runs", 20, "how many outages of each kind to measure")

@@ -19,7 +19,7 @@ import (
 
 const headlineMethod = `Clients and brokers share this machine. A cell has the median of its runs, and their range. No stall is left out of a percentile.
 On every side, a load is repeated up to twice if the host of a virtual machine took over a tenth of the CPU time.
-Brokers have their default settings, so kraftgo syncs before it acknowledges, and Kafka does not. cluster/e2e/peer starts Kafka with a heap of 1 GB,
+Brokers have their default settings, so kraftgo syncs before it acknowledges, and Kafka does not. cluster/tests/e2e/peer starts Kafka with a heap of 1 GB,
 group.initial.rebalance.delay.ms=0, and as many replicas of internal topics as there are brokers. Topics with three replicas have min.insync.replicas=2.
 The sides take turns, and those that wait are idle. Before a load is measured, Kafka runs it until its speed is level, and kraftgo runs it once.
 Kafka's topics are deleted after each run (file.delete.delay.ms=100). kraftgo frees space slowly, so it gets new nodes for each load instead.
@@ -46,7 +46,7 @@ func headlineCommand(args []string) (err error) {
 	flags := flag.NewFlagSet("headline", flag.ContinueOnError)
 	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
 	olderBinary := flags.String("older", "", "path of an older kraftgo, which gets a column of its own")
-	flags.StringVar(&h.script, "peer", "cluster/e2e/peer", "path of the script that runs Apache Kafka")
+	flags.StringVar(&h.script, "peer", "cluster/tests/e2e/peer", "path of the script that runs Apache Kafka")
 	flags.IntVar(&h.pairs, "pairs", 3, "how often each side runs each load")
 	flags.IntVar(&h.runs, "runs", 5, "how many brokers are killed on each side")
 	flags.Float64Var(&h.scale, "scale", 1, "length of the loads and of their warm-up")

@@ -20,7 +20,7 @@ import (
 func idleCommand(args []string) (err error) {
 	flags := flag.NewFlagSet("idle", flag.ContinueOnError)
 	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
-	script := flags.String("peer", "cluster/e2e/peer", "path of the script that runs Apache Kafka; empty: kraftgo alone")
+	script := flags.String("peer", "cluster/tests/e2e/peer", "path of the script that runs Apache Kafka; empty: kraftgo alone")
 	partitions := flags.Int("partitions", 1000, "how many partitions the topic has, with three replicas each")
 	settle := flags.Duration("settle", time.Minute, "how long to wait between the creation of the partitions and the measurement")
 	measure := flags.Duration("measure", time.Minute, "how long CPU time is measured")

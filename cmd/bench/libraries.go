@@ -39,7 +39,7 @@ func librariesCommand(args []string) (err error) {
 	b := libraryBench{outage: outage{signal: syscall.SIGKILL}, programs: map[string][]string{}, settings: map[string]string{}}
 	flags := flag.NewFlagSet("libraries", flag.ContinueOnError)
 	flags.StringVar(&b.binary, "kraftgo", "", "path of the kraftgo binary; empty: Kafka alone")
-	flags.StringVar(&b.script, "peer", "cluster/e2e/peer", "path of the script that runs Apache Kafka; empty: kraftgo alone")
+	flags.StringVar(&b.script, "peer", "cluster/tests/e2e/peer", "path of the script that runs Apache Kafka; empty: kraftgo alone")
 	flags.StringVar(&b.dir, "keep", "", "an empty directory in which the data and the logs stay")
 	flags.IntVar(&b.runs, "runs", 5, "how many outages to measure")
 	list := flags.String("libraries", "java44,librdkafka,franz-go", "the libraries; older ones are java28, java39 and librdkafka23")

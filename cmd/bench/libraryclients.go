@@ -19,9 +19,9 @@ import (
 )
 
 // This file has the programs that 'bench libraries' runs. They all have the arguments and the lines
-// that cluster/e2e/clients/java/Pauses.java describes.
+// that cluster/tests/e2e/clients/java/Pauses.java describes.
 
-const clientSources = "cluster/e2e/clients"
+const clientSources = "cluster/tests/e2e/clients"
 
 // quickSettings are those with which a library leaves a silent broker soon, and writes no record twice.
 // The manual has them in clients#quick-failover.

@@ -38,7 +38,7 @@ func perfTestCommand(args []string) error {
 	cmd.Env, cmd.Stderr = append(os.Environ(), "LC_ALL=C"), os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return fmt.Errorf("run kafka-producer-perf-test, which 'cluster/e2e/peer get' installs: %w", err)
+		return fmt.Errorf("run kafka-producer-perf-test, which 'cluster/tests/e2e/peer get' installs: %w", err)
 	}
 	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 	summary := lines[len(lines)-1]

@@ -29,7 +29,7 @@ func sharesCommand(args []string) error {
 	var s shareBench
 	flags := flag.NewFlagSet("shares", flag.ContinueOnError)
 	flags.StringVar(&s.binary, "kraftgo", "", "path of the kraftgo binary")
-	flags.StringVar(&s.script, "peer", "cluster/e2e/peer", "path of the script that runs Apache Kafka")
+	flags.StringVar(&s.script, "peer", "cluster/tests/e2e/peer", "path of the script that runs Apache Kafka")
 	flags.StringVar(&s.memoryDir, "memory", "/dev/shm", "a folder whose files are in memory")
 	flags.IntVar(&s.pairs, "pairs", 3, "how often each rate and each cost is measured")
 	flags.IntVar(&s.records, "records", 300_000, "records of a topic that groups read")

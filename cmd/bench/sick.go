@@ -20,7 +20,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/acked"
 )
 
 // sickBench has the flags of 'bench sick'.
@@ -59,7 +59,7 @@ func conditionNamed(name string) condition {
 func (b *sickBench) parse(args []string) error {
 	flags := flag.NewFlagSet("sick", flag.ContinueOnError)
 	flags.StringVar(&b.binary, "kraftgo", "", "path of the kraftgo binary, which also reports the health of Kafka")
-	flags.StringVar(&b.script, "peer", "cluster/e2e/peer", "path of the script that fetches Apache Kafka")
+	flags.StringVar(&b.script, "peer", "cluster/tests/e2e/peer", "path of the script that fetches Apache Kafka")
 	flags.BoolVar(&b.isHarmless, "harmless", false, "apply the conditions under which no node may be set aside, to kraftgo alone")
 	flags.StringVar(&b.faults, "faults", "", "some of "+strings.Join(conditionNames(false), ",")+"; with -harmless, of "+strings.Join(conditionNames(true), ",")+" (default all)")
 	flags.StringVar(&b.victims, "victims", "broker,controller", "which node has the fault")

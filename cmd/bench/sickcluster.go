@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/e2e/acked"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/acked"
 )
 
 const (

@@ -32,7 +32,7 @@ const (
 func tieringCommand(args []string) error {
 	flags := flag.NewFlagSet("tiering", flag.ContinueOnError)
 	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
-	peer := flags.String("peer", "cluster/e2e/peer", "the script that starts Apache Kafka")
+	peer := flags.String("peer", "cluster/tests/e2e/peer", "the script that starts Apache Kafka")
 	parts := flags.String("parts", "slow,kafka,size,wide", "slow: a bucket with a delay; kafka: a directory, beside Kafka; size: 0.5 and 5 GB on three nodes; wide: one consumer of many partitions")
 	partitions := flags.Int("partitions", 5000, "of the part wide")
 	delay := flags.Duration("delay", 30*time.Millisecond, "of each request to the slow bucket")

@@ -67,7 +67,7 @@ type zoneCluster struct {
 func (c *zoneCluster) parse(args []string) error {
 	flags := flag.NewFlagSet("zones", flag.ContinueOnError)
 	flags.StringVar(&c.binary, "kraftgo", "", "path of the kraftgo binary")
-	flags.StringVar(&c.script, "peer", "cluster/e2e/peer", "path of the script that fetches Apache Kafka")
+	flags.StringVar(&c.script, "peer", "cluster/tests/e2e/peer", "path of the script that fetches Apache Kafka")
 	flags.StringVar(&c.logs, "logs", "", "keep the logs in this directory")
 	flags.StringVar(&c.rows, "rows", zoneRows, "each row's setup, and the library of its producers")
 	flags.StringVar(&c.outages, "outages", "", "measure instead the pause of consumers whose follower is some of killed,suspended,removed")

@@ -117,7 +117,7 @@ func (l *zoneLoad) produce(m *machine, words []string) error {
 	return m.inside(cmd.Start)
 }
 
-// franzPacedCommand does with franz-go what cluster/e2e/clients/java/Paced.java does.
+// franzPacedCommand does with franz-go what cluster/tests/e2e/clients/java/Paced.java does.
 func franzPacedCommand(args []string) error {
 	if len(args) < 5 {
 		return errors.New("want TOPIC RECORDS MILLISECONDS KEYS NAME=VALUE; 'bench zones' runs this command")

@@ -26,9 +26,7 @@ var layers = []struct{ name, patterns string }{
 	{"command libraries", "cmd/internal cmd/kraftgo/*"},
 	{"commands", "cmd/kraftgo cmd/kraftgo/internal/root cmd/kraftgo/internal/*cmd"},
 	// The last two layers are above the product, so that its binary contains neither.
-	{"test support", `cluster/e2e cluster/kraftgotest cluster/sim cluster/simnodes cluster/internal/golden
-		cluster/internal/simulated cluster/internal/testnodes cluster/internal/wallclock
-		cluster/schemas/internal/schematest cluster/security/sso/ssotest cmd/kraftgo/internal/commandtest
+	{"test support", `cluster/tests cluster/kraftgotest cluster/schemas/internal/schematest cluster/security/sso/ssotest cmd/kraftgo/internal/commandtest
 		coordinator/shard/shardtest metadata/reference`},
 	{"tools", "cmd"},
 }
@@ -105,7 +103,7 @@ func TestImportViolationsAreFound(t *testing.T) {
 	}{
 		{"cluster/new", "storage/new", true},
 		{"cmd/bench", "cluster/kraftgotest/new", true},
-		{"cmd/kraftgo/internal/commandtest", "cluster/e2e/new", true},
+		{"cmd/kraftgo/internal/commandtest", "cluster/tests/e2e/new", true},
 		{"cmd/kraftgo/internal/newcmd", "cluster/kraftgotest/new", false},
 		{"cmd/kraftgo/internal/output", "cmd/kraftgo/internal/newcmd", false},
 		{"cmd/kraftgo", "cmd/bench", false},

@@ -48,7 +48,7 @@ type file struct {
 }
 
 // tree returns all Go files of the tree. It leaves out test data, data directories of nodes, and
-// the folder cluster/e2e/clients, which has programs for tests, such as clients in other languages.
+// the folder cluster/tests/e2e/clients, which has programs for tests, such as clients in other languages.
 func tree(t *testing.T) []file {
 	t.Helper()
 	out, err := parseTree()
@@ -73,7 +73,7 @@ var parseTree = sync.OnceValues(func() ([]file, error) {
 			return err
 		}
 		rel = filepath.ToSlash(rel)
-		if d.IsDir() && (rel != "." && strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" || d.Name() == "node_modules" || rel == "cluster/e2e/clients" || isDataDir(p)) {
+		if d.IsDir() && (rel != "." && strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" || d.Name() == "node_modules" || rel == "cluster/tests/e2e/clients" || isDataDir(p)) {
 			return filepath.SkipDir
 		}
 		if d.IsDir() || path.Ext(rel) != ".go" {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/tests/e2e/chaos"
 )
 
 // storeWithFaults fills three nodes and their bucket with what level 5 has added. The first node has

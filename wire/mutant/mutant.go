@@ -1,6 +1,6 @@
 // Package mutant can switch a known mistake on, to prove that the tests find it. There are three
 // such tests: the explorer in package replication, which tries all orders of events within some
-// bounds, the simulation of a cluster in cluster/sim, and the simulation of real nodes in package
+// bounds, the simulation of a cluster in cluster/tests/sim, and the simulation of real nodes in package
 // cluster. Each mistake was once made in a real replicated log. The mistakes have numbers: M1 is
 // the [Mistake] with the value 1. M21 and M31 to M35 were made in kraftgo itself.
 //

@@ -33,7 +33,7 @@ type answer struct {
 // startProtoc returns a function that asks protoc and its runtime for Python. It skips the test
 // unless that is asked for:
 //
-//	cluster/e2e/clients/install protoc
+//	cluster/tests/e2e/clients/install protoc
 //	KRAFTGO_CLIENTS=protoc go test ./cluster/schemas/protobuf -run Protoc -v
 func startProtoc(t *testing.T) func(question) answer {
 	if !slices.Contains(strings.Split(os.Getenv("KRAFTGO_CLIENTS"), ","), "protoc") {
@@ -59,7 +59,7 @@ func startProtoc(t *testing.T) func(question) answer {
 		t.Fatal(err)
 	}
 	if err := python.Start(); err != nil {
-		t.Fatalf("%v; 'cluster/e2e/clients/install protoc' installs it", err)
+		t.Fatalf("%v; 'cluster/tests/e2e/clients/install protoc' installs it", err)
 	}
 	t.Cleanup(func() {
 		_ = in.Close() // fails only if Python has ended, which Wait reports

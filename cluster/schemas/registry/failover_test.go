@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 

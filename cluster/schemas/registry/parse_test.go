@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )

@@ -3,8 +3,8 @@ package registry
 import (
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/golden"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/golden"
 )
 
 func TestReleasedMessagesKeepTheirFields(t *testing.T) {

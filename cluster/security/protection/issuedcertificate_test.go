@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/wallclock"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/wallclock"
 )
 
 func TestTheIssuedCertificateIsRenewedByTheWallClock(t *testing.T) {

@@ -25,7 +25,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/internal/wallclock"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/wallclock"
 )
 
 // ticketClient is a Kerberos client that needs no KDC: it makes its own tickets with the broker's

@@ -72,7 +72,7 @@ var comparedRules = []string{
 // Names are written as Java does it, and rules decide as in Kafka. Kafka's results are recorded in
 // testdata/principals.kafka. The result "!" means that Kafka has refused the rules, or that no rule
 // fits the name. With KRAFTGO_PRINCIPALS=FILE, the test writes the names and rules to FILE. They
-// are the input of cluster/e2e/clients/authorizer/Principals.java, which prints Kafka's results.
+// are the input of cluster/tests/e2e/clients/authorizer/Principals.java, which prints Kafka's results.
 func TestPrincipalsAreTheSameAsInKafka(t *testing.T) {
 	names := comparedNames()
 	if name := os.Getenv("KRAFTGO_PRINCIPALS"); name != "" {

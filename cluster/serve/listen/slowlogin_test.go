@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/simulated"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/tcpproxy"
 )
 
 // The dead letter topic appends a batch, but its response is lost. Meanwhile an earlier and a later record die.

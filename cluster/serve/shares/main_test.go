@@ -3,7 +3,7 @@ package shares_test
 import (
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
 func TestMain(m *testing.M) { nodetest.Main(m) }

@@ -3,7 +3,7 @@ package shares
 import (
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/golden"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/golden"
 )
 
 func TestReleasedMessagesKeepTheirFields(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/golden"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
 	"github.com/kraftgo/kraftgo/cluster/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/golden"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/internal/golden"
 	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/golden"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/feed"

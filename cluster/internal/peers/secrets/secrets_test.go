@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/wallclock"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/wallclock"
 )
 
 var (

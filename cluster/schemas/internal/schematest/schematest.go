@@ -18,7 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
 
-// Tool returns the directory into which cluster/e2e/clients/install has put a tool. It skips the
+// Tool returns the directory into which cluster/tests/e2e/clients/install has put a tool. It skips the
 // test unless the variable KRAFTGO_CLIENTS names the tool.
 func Tool(t *testing.T, name string) string {
 	t.Helper()
@@ -34,7 +34,7 @@ func Tool(t *testing.T, name string) string {
 		home = filepath.Join(cache, "kraftgo-clients")
 	}
 	if _, err := os.Stat(filepath.Join(home, name, ".complete")); err != nil {
-		t.Fatalf("%s is missing; 'cluster/e2e/clients/install %[1]s' installs it", name)
+		t.Fatalf("%s is missing; 'cluster/tests/e2e/clients/install %[1]s' installs it", name)
 	}
 	return filepath.Join(home, name)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/e2e/nodetest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/e2e/tcpproxy"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/tcpproxy"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/wire/message"
 )

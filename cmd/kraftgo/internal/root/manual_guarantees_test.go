@@ -10,7 +10,7 @@ func TestGuaranteesNameTestsThatExist(t *testing.T) {
 	t.Parallel()
 	declaration := regexp.MustCompile(`\nfunc (Test\w+)\(`)
 	var existing []string
-	for _, folder := range []string{"cluster/simnodes", "cluster/e2e", "cluster/e2e/*"} {
+	for _, folder := range []string{"cluster/tests/simnodes", "cluster/tests/e2e", "cluster/tests/e2e/*"} {
 		existing = append(existing, matchesInFiles(t, folder+"/*_test.go", declaration)...)
 	}
 	named := regexp.MustCompile(`Test[A-Z]\w+`).FindAllString(manualPage("guarantees"), -1)

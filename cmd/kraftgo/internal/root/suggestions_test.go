@@ -121,7 +121,7 @@ func allSuggestions(t *testing.T) (out []suggestion) {
 	files := token.NewFileSet()
 	for _, folder := range []string{"../..", "../../../../cluster", "../../../../coordinator", "../../../../metadata", "../../../../replication", "../../../../storage"} {
 		err := filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
-			if err == nil && d.IsDir() && (d.Name() == "e2e" || d.Name() == "commandtest" || d.Name() == "testdata") {
+			if err == nil && d.IsDir() && (d.Name() == "tests" || d.Name() == "commandtest" || d.Name() == "testdata") {
 				return filepath.SkipDir
 			}
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

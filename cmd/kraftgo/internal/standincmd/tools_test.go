@@ -49,7 +49,7 @@ func TestToolsPrintWhatScriptsSearchFor(t *testing.T) {
 	sh.Ends(t, 0, "", standIn+"kafka-topics --list --bootstrap-server "+address, "__consumer_offsets")
 }
 
-// The expected output is that of Kafka's tools, with which cluster/e2e compares more.
+// The expected output is that of Kafka's tools, with which cluster/tests/e2e compares more.
 func TestQuickStartContinues(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
