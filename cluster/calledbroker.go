@@ -6,8 +6,8 @@ import (
 	"log/slog"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
-	"github.com/kraftgo/kraftgo/cluster/placement"
+	"github.com/kraftgo/kraftgo/cluster/node/placement"
+	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/serve/api"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 	"github.com/kraftgo/kraftgo/metadata"

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
+	"github.com/kraftgo/kraftgo/cluster/node/settings"
+	"github.com/kraftgo/kraftgo/cluster/node/sockets"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
-	"github.com/kraftgo/kraftgo/cluster/settings"
 )
 
 // These are the bytes of an idle connection, with the stack of its reader.

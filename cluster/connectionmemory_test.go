@@ -3,8 +3,8 @@ package cluster
 import (
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
-	"github.com/kraftgo/kraftgo/cluster/settings"
+	"github.com/kraftgo/kraftgo/cluster/node/settings"
+	"github.com/kraftgo/kraftgo/cluster/node/sockets"
 )
 
 func TestConnectionsFitTheMemory(t *testing.T) {

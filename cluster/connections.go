@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
-	"github.com/kraftgo/kraftgo/cluster/internal/peers/calls"
-	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
-	"github.com/kraftgo/kraftgo/cluster/internal/peers/secrets"
+	"github.com/kraftgo/kraftgo/cluster/peers/calls"
+	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"net"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
-	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
+	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 )
 
 // A sole voter may be elected just before its start fails. Until raft's call returns, the metadata

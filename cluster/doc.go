@@ -7,7 +7,7 @@
 //	       -> listeners -> unfenced
 //
 // A node finds the other nodes by gossip, and calls them over the internal listener (package
-// internal/peers/calls). The metadata reaches a node in two ways, which end in the same local copy:
+// peers/calls). The metadata reaches a node in two ways, which end in the same local copy:
 // raft brings it to the members of the quorum, and every node except the raft leader fetches it from
 // another broker, if possible from the raft leader. A member that is not the raft leader uses both
 // ways. Package placement opens the partitions that the metadata assigns to this broker. If only
@@ -30,7 +30,7 @@
 // # What deletes, and on whose word
 //
 // No single node may destroy data. "The metadata" is what a majority of the voters has committed, and
-// "the agreed time" is that of package internal/clock. Each removal of records from an open log is logged
+// "the agreed time" is that of package node/clock. Each removal of records from an open log is logged
 // with its offsets and its reason ([storage.Deletion]). A new kind of deletion is added to these lists.
 //
 // Records:
@@ -91,7 +91,7 @@
 //     of this directory, it elects itself as the controller, and registers with itself. No other
 //     node takes part in this, so none refuses it. So before such a node serves clients, it calls
 //     the nodes that it knows. Later it also calls the nodes that it finds. It stops if the cluster
-//     has gone on without it (internal/peers/calls, ForkDetector), or if a later voter calls it;
+//     has gone on without it (peers/calls, ForkDetector), or if a later voter calls it;
 //   - the directory is a copy from the node's last run: nothing shows that, so every node that starts
 //     is treated as one. Its vote and its logs are compared with those of the nodes that can be reached;
 //   - a majority of the voters is lost for good: an operator re-creates the quorum from the

@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"github.com/kraftgo/kraftgo/cluster/datadir"
-	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 )
 
 // The functions in this file are for nodes whose metadata is of another history. A recovery (see

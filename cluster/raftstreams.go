@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/security/protection"
+	"github.com/kraftgo/kraftgo/cluster/node/protection"
 )
 
 // A setting for one listener has effect in each form of its name, also as an environment variable.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
-	"github.com/kraftgo/kraftgo/cluster/internal/disks"
+	"github.com/kraftgo/kraftgo/cluster/node/disks"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"

@@ -12,9 +12,9 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/host/ports"
-	"github.com/kraftgo/kraftgo/cluster/internal/peers/gossip"
-	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
-	"github.com/kraftgo/kraftgo/cluster/logqueue"
+	"github.com/kraftgo/kraftgo/cluster/node/logqueue"
+	"github.com/kraftgo/kraftgo/cluster/peers/gossip"
+	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 

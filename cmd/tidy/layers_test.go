@@ -20,9 +20,9 @@ var layers = []struct{ name, patterns string }{
 	{"metadata", "metadata"},
 	{"clients and shared libraries", `cluster/auth cluster/bounds cluster/buildinfo cluster/host
 		cluster/measure cluster/operate cluster/schemas cluster/security`},
-	{"parts of a node", "cluster/* cluster/schemas/registry"},
+	{"parts of a node", "cluster/* cluster/node/* cluster/schemas/registry"},
 	{"request handlers", "cluster/serve/api"},
-	{"node", "cluster cluster/internal/laststart cluster/security/protection"},
+	{"node", "cluster cluster/node/laststart cluster/node/protection"},
 	{"command libraries", "cmd/internal cmd/kraftgo/*"},
 	{"commands", "cmd/kraftgo cmd/kraftgo/internal/root cmd/kraftgo/internal/*cmd"},
 	// The last two layers are above the product, so that its binary contains neither.
@@ -108,7 +108,7 @@ func TestImportViolationsAreFound(t *testing.T) {
 		{"cmd/kraftgo/internal/output", "cmd/kraftgo/internal/newcmd", false},
 		{"cmd/kraftgo", "cmd/bench", false},
 		{"cluster/new", "cluster", false},
-		{"cluster/operate", "cluster/lifecycle", false},
+		{"cluster/operate", "cluster/node/lifecycle", false},
 		{"coordinator/groups", "metadata", false},
 		{"metadata/quorum", "replication", false},
 		{"replication", "storage/vfs", false},

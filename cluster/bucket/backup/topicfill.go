@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kraftgo/kraftgo/cluster/node/placement"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
-	"github.com/kraftgo/kraftgo/cluster/placement"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage"

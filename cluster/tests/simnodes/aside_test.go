@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/disks"
+	"github.com/kraftgo/kraftgo/cluster/node/disks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/acked"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"

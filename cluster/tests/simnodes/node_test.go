@@ -17,9 +17,9 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
-	"github.com/kraftgo/kraftgo/cluster/internal/disks"
-	"github.com/kraftgo/kraftgo/cluster/internal/hooks"
-	"github.com/kraftgo/kraftgo/cluster/internal/sockets"
+	"github.com/kraftgo/kraftgo/cluster/node/disks"
+	"github.com/kraftgo/kraftgo/cluster/node/hooks"
+	"github.com/kraftgo/kraftgo/cluster/node/sockets"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/internal/laststart"
+	"github.com/kraftgo/kraftgo/cluster/node/laststart"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/peers/rpc"
+	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 )
 
 // metadataRequestField is in every request with which a broker fetches metadata.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/internal/vitals"
+	"github.com/kraftgo/kraftgo/cluster/node/vitals"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 

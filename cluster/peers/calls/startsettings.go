@@ -1,0 +1,14 @@
+package calls
+
+import (
+	"context"
+
+	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// NoteStartSettings calls [lifecycle.Controller.NoteStartSettings]. The controller knows this call
+// from metadata.LevelOfKeptSettings on.
+func (c *Client) NoteStartSettings(ctx context.Context, r lifecycle.StartSettingsRequest) (wire.Index, error) {
+	return callControllerJSON[lifecycle.StartSettingsRequest, wire.Index](ctx, c, callStartSettings, r)
+}

@@ -1,0 +1,78 @@
+package rpc
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+
+	"github.com/kraftgo/kraftgo/cluster/host/socket"
+	"github.com/kraftgo/kraftgo/cluster/peers/lobby"
+)
+
+// reasonPlain is the reason why a plain connection is refused. It is a part of the protocol: from
+// this text, the dialler knows that it must encrypt. An older program, which cannot encrypt, logs
+// the text.
+const reasonPlain = "the nodes of this cluster encrypt their connections, which needs kraftgo 0.2 or newer"
+
+// needsEncryption reports whether err says that the dialled node has refused this one because the
+// connection was plain.
+func needsEncryption(err error) bool {
+	return errors.Is(err, ErrRefused) && strings.Contains(err.Error(), reasonPlain)
+}
+
+// firstByteTLS begins every TLS connection. No [Kind] has this value.
+const firstByteTLS = 22
+
+// encryptDialled makes the TLS handshake on a connection that this node has dialled. It returns the
+// encrypted connection, and the secret on which both sides have agreed.
+func (o *Options) encryptDialled(ctx context.Context, conn net.Conn) (net.Conn, []byte, error) {
+	c := socket.TLSClient(conn, o.Secrets.ClientConfig())
+	if err := c.HandshakeContext(ctx); err != nil {
+		var plain tls.RecordHeaderError
+		switch {
+		case strings.Contains(err.Error(), "no application protocol"):
+			return nil, nil, fmt.Errorf("%w: the other node has another secret; all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET", ErrSecret)
+		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.As(err, &plain):
+			return nil, nil, fmt.Errorf("%w, or one that cannot encrypt: the node at this address has no --secret-file or runs a kraftgo before 0.2, or another program listens there", ErrNotKraftgo)
+		}
+		return nil, nil, fmt.Errorf("encrypt the connection: %w", err)
+	}
+	secret, err := o.Secrets.Negotiated(c.ConnectionState())
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", ErrSecret, err)
+	}
+	return c, secret, nil
+}
+
+// accept makes the handshakes on an accepted connection. If the dialler begins a TLS handshake,
+// accept makes that one first. Then it makes the handshake of this package. The returned stream is
+// the encrypted connection, and secret is the secret on which both sides have agreed. If the
+// connection is plain, stream is conn, and secret is nil.
+func (o *Options) accept(ctx context.Context, conn net.Conn, guest *lobby.Guest) (stream net.Conn, secret []byte, k Kind, peer Identity, err error) {
+	first, err := guest.ReadFirstByte()
+	if err != nil {
+		return nil, nil, 0, Identity{}, fmt.Errorf("handshake: %w", err)
+	}
+	peeked := socket.Unread(conn, first)
+	if first != firstByteTLS {
+		k, peer, err = o.acceptHandshake(peeked, o.Secrets.Newest(), o.mustEncrypt())
+		return conn, nil, k, peer, err
+	}
+	if o.Secrets == nil {
+		return nil, nil, 0, Identity{}, errors.New("the other side begins a TLS handshake, and this node has no secret: the other side is another program, or a node with a --secret-file; all nodes need the same one, or none")
+	}
+	c := socket.TLSServer(peeked, o.Secrets.ServerConfig())
+	if err := c.HandshakeContext(ctx); err != nil {
+		return nil, nil, 0, Identity{}, fmt.Errorf("%w, or another program connects: %w", ErrSecret, err)
+	}
+	if secret, err = o.Secrets.Negotiated(c.ConnectionState()); err != nil {
+		return nil, nil, 0, Identity{}, fmt.Errorf("%w: %w", ErrSecret, err)
+	}
+	k, peer, err = o.acceptHandshake(c, secret, false)
+	return c, secret, k, peer, err
+}
