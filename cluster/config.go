@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/buildinfo"
+	"github.com/kraftgo/kraftgo/cluster/node"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -70,53 +70,17 @@ type Config struct {
 }
 
 // User is a user with a password for a mechanism, which is SCRAM-SHA-256 or SCRAM-SHA-512.
-type User struct{ Name, Password, Mechanism string }
+type User = node.User
 
 // UnknownSettingError is the error for a setting that does not exist. Nearest is the setting that
 // was probably meant; "": none.
-type UnknownSettingError struct{ Name, Nearest string }
-
-// Error names the setting, and the one that was probably meant.
-func (e *UnknownSettingError) Error() string {
-	if e.Nearest == "" {
-		return fmt.Sprintf("unknown setting %q; 'kraftgo config reference' lists all", e.Name)
-	}
-	return fmt.Sprintf("unknown setting %q; did you mean %q%s? ('kraftgo config reference' lists all)", e.Name, e.Nearest, config.UnitClause(e.Name, e.Nearest))
-}
+type UnknownSettingError = node.UnknownSettingError
 
 // CheckSettings checks the names and the values of broker settings, and returns all errors at once.
 // The notes are texts for the operator. They name the settings that have no effect in kraftgo, with
 // the reason.
 func CheckSettings(settings map[string]string) (notes []string, err error) {
-	var errs []error
-	ignored := map[string][]string{} // names of settings, by the reason why they have no effect
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		k := config.Lookup(config.Broker, name)
-		if k == nil {
-			if reason := config.IgnoredNameReason(name); reason != "" {
-				ignored[reason] = append(ignored[reason], name)
-				continue
-			}
-			errs = append(errs, &UnknownSettingError{name, config.Nearest(config.Broker, name)})
-			continue
-		}
-		if err := k.CheckFileValue(settings[name]); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		if reason := k.WhyNoEffect(settings[name]); reason != "" {
-			ignored[reason] = append(ignored[reason], name)
-		}
-	}
-	for _, reason := range slices.Sorted(maps.Keys(ignored)) {
-		notes = append(notes, strings.Join(ignored[reason], ", ")+": "+reason)
-	}
-	if id, ok := settings["node.id"]; ok {
-		if b, both := settings["broker.id"]; both && b != id {
-			errs = append(errs, fmt.Errorf("node.id=%s and broker.id=%s: both set the id of the broker, give only one", id, b))
-		}
-	}
-	return notes, errors.Join(errs...)
+	return node.CheckSettings(settings)
 }
 
 // foreignVariables matches environment variables that begin with KRAFTGO_, but are not meant as
@@ -159,7 +123,7 @@ func Environment(environ []string, reserved ...string) (map[string]string, error
 			}
 			// KRAFTGO_PORT is more likely a wish for a listener than Kafka's former setting.
 			if key == "port" || config.IgnoredNameReason(key) == "" {
-				errs = append(errs, fmt.Errorf("environment variable %s: %w", name, &UnknownSettingError{key, config.Nearest(config.Broker, key)}))
+				errs = append(errs, fmt.Errorf("environment variable %s: %w", name, &UnknownSettingError{Name: key, Nearest: config.Nearest(config.Broker, key)}))
 				continue
 			}
 		}

@@ -2,146 +2,34 @@ package cluster
 
 import (
 	"context"
-	"errors"
-	"log/slog"
-	"strings"
-	"sync/atomic"
-	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/admin"
-	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
-	"github.com/kraftgo/kraftgo/cluster/buildinfo"
-	"github.com/kraftgo/kraftgo/cluster/datadir"
-	"github.com/kraftgo/kraftgo/cluster/host/memory"
-	"github.com/kraftgo/kraftgo/cluster/mirror"
-	"github.com/kraftgo/kraftgo/cluster/node/clock"
-	"github.com/kraftgo/kraftgo/cluster/node/disks"
+	"github.com/kraftgo/kraftgo/cluster/node"
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
-	"github.com/kraftgo/kraftgo/cluster/node/laststart"
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
-	"github.com/kraftgo/kraftgo/cluster/node/logqueue"
-	"github.com/kraftgo/kraftgo/cluster/node/protection"
-	"github.com/kraftgo/kraftgo/cluster/node/sockets"
-	"github.com/kraftgo/kraftgo/cluster/node/vitals"
-	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/cluster/peers/gossip"
-	"github.com/kraftgo/kraftgo/cluster/peers/seeds"
-	"github.com/kraftgo/kraftgo/cluster/serve/listen"
-	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/feed"
-	"github.com/kraftgo/kraftgo/metadata/quorum"
-	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// Node is a running broker. Its fields are in the order in which a start opens them.
-type Node struct {
-	config    Config
-	log       *slog.Logger
-	logQueue  *logqueue.Queue // has the lines of log; nil in simulations
-	endLog    func()          // waits a moment for the last lines
-	testHooks hooks.Hooks
-	settings  brokerSettings
-	live      liveSettings
-	run       *runState
-	clock     *clock.Clock
-	duties    *duty.Board
-	meter     *vitals.Meter
+// Node is a running broker.
+type Node struct{ node *node.Node }
 
-	seeds    seeds.Seeds
-	dir      *datadir.Dir
-	last     *laststart.Settings
-	sockets  sockets.Sockets
-	security *protection.Security
-	metrics  *metrics.Metrics
-	reports  map[*problems.Report]func() any // see publish
-	admin    *admin.Server
-
-	metadata     *feed.LocalCopy
-	quorum       *quorum.Quorum
-	controlPlane controlPlane
-	connections  connections
-	gossip       atomic.Pointer[gossip.Gossip]
-	partitions   partitions
-	agent        atomic.Pointer[lifecycle.Agent] // registers the broker, and sends its heartbeats
-	coordinators coordinators
-	clients      clients
-	mirrors      atomic.Pointer[mirror.Service] // nil: the node does not serve clients yet
-	shares       shareGroups
-	backups      backups
-	registry     schemaRegistry
-}
-
-const (
-	// clusterTimeout bounds the wait for the quorum when this node founds a cluster.
-	clusterTimeout = 60 * time.Second
-	// abortTimeout bounds how long a start that has failed waits for its parts to close.
-	abortTimeout = 10 * time.Second
-)
+func init() { hooks.PartsOf = func(n any) hooks.Parts { return n.(*Node).node.Parts() } }
 
 // Start starts the node that the config describes. If the cluster cannot be reached, Start waits
 // for it, at most until ctx ends. When Start returns without an error, the node serves clients.
 func Start(ctx context.Context, c Config) (*Node, error) {
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
-	if c.Build == (buildinfo.Build{}) {
-		c.Build = buildinfo.Current()
-	}
-	testHooks := hooks.From(ctx)
-	if testHooks.IsStepwise {
-		return newNode(c, testHooks), nil
-	}
-	notes, err := CheckSettings(c.Settings)
+	n, err := node.Start(ctx, node.Config(c))
 	if err != nil {
 		return nil, err
 	}
-	log, logQueue, endLog := logqueue.Protect(ctx, c.Log)
-	c.Log = log
-	defer logQueue.Flush() // what the caller prints next follows the lines of the start
-	for _, note := range notes {
-		c.Log.Info("settings without effect", "settings", note)
-	}
-	c.Settings = config.CanonicalSettings(c.Settings)
-	if c.Found || c.Join {
-		if err := disks.CheckNew(c.Data, c.Settings); err != nil {
-			return nil, err
-		}
-	}
-	n := newNode(c, testHooks)
-	n.logQueue, n.endLog = logQueue, endLog
-	defer context.AfterFunc(ctx, n.run.cancel)()
-	n.run.starting.Store(true)
-	for _, step := range []func() error{n.openDirectory, n.bindSockets, n.openMetadata, n.joinGossip, n.openStorage, n.register, n.openPartitions, n.serve, n.openConsole} {
-		if err := step(); err != nil {
-			ctx, cancel := context.WithTimeout(context.Background(), abortTimeout)
-			defer cancel()
-			return nil, errors.Join(n.run.reasonFor(err), n.Stop(ctx))
-		}
-	}
-	n.run.starting.Store(false)
-	return n, nil
+	return &Node{n}, nil
 }
 
-// newNode returns a node that has opened nothing yet.
-func newNode(c Config, testHooks hooks.Hooks) *Node {
-	n := &Node{config: c, log: c.Log, endLog: func() {}, testHooks: testHooks, run: newRunState(c.Log), clock: clock.New(testHooks.ClockError)}
-	n.duties = duty.NewBoard()
-	n.meter = vitals.NewMeter()
-	n.reports = map[*problems.Report]func() any{}
-	n.controlPlane.opened = make(chan struct{})
-	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings
-	n.partitions.rooms = disks.NewRooms(c.Temporary, testHooks.MeasureRoom)
-	n.partitions.deletions = disks.NewDeletionLog(c.Log)
-	n.clients.limits = listen.NewLimiter(listen.Limits{})
-	n.connections.brokerID.Store(int32(wire.NoBroker))
-	return n
-}
+// Stop hands over the leaderships of the node, completes the requests that clients have sent, syncs
+// everything, and closes the node. When ctx ends, it does not wait for requests any more.
+func (n *Node) Stop(ctx context.Context) error { return n.node.Stop(ctx) }
 
 // Failed returns a channel that gets the reason when the node cannot go on. The caller must then
 // stop the node.
-func (n *Node) Failed() <-chan error { return n.run.failed }
+func (n *Node) Failed() <-chan error { return n.node.Failed() }
 
 // Address has the addresses of a running node, and two ids: Cluster is the id of the node's
 // cluster, and Broker is the id of its broker.
@@ -154,19 +42,24 @@ type Address struct {
 }
 
 // Address returns the addresses at which clients, other nodes and operators reach this node.
-func (n *Node) Address() Address {
-	a := Address{Cluster: n.dir.ClusterID(), Broker: n.dir.Broker, Client: n.sockets.Endpoints[0].Advertise, Internal: n.sockets.InternalAddr, Gossip: n.sockets.GossipAddr, Registry: n.sockets.RegistryAddr}
-	if a.Registry != "" {
-		a.RegistryURL = strings.TrimSuffix(consoleURL(a.Registry, n.security.RegistryUsesTLS()), "/")
-	}
-	if n.admin != nil {
-		a.Admin = n.admin.Addr()
-	}
-	if n.admin != nil && n.admin.HasConsole() && wantsConsole(n.settings.Settings, n.metadata.Image()) {
-		a.Console = consoleURL(a.Admin, n.config.Settings["admin.security.protocol"] == "SASL_SSL")
-	}
-	return a
-}
+func (n *Node) Address() Address { return Address(n.node.Address()) }
 
 // HasSecret reports whether the cluster has a secret that its nodes share.
-func (n *Node) HasSecret() bool { return len(n.config.Secret) > 0 }
+func (n *Node) HasSecret() bool { return n.node.HasSecret() }
+
+// ErrDecommissioned is the reason why a node stops after it was removed from its cluster as
+// planned. Such a node had no replicas any more.
+var ErrDecommissioned = node.ErrDecommissioned
+
+// IsRemoved reports whether a node has ended, or could not start, because its broker was removed from
+// the cluster.
+func IsRemoved(ended error) bool { return node.IsRemoved(ended) }
+
+// CanStartAgain reports whether a node can be started again without a change by an operator. The
+// parameter ended is the error with which the node ended or did not start. If the disk has failed
+// (EIO or EROFS), the first result is false, since an operator must look at the disk.
+//
+// If the disk hangs or is full, the first result is true, but the new start can only succeed when
+// the disk can be written again. The second result is true if the disk has no room. Then the caller
+// should wait for room before it starts the node.
+func CanStartAgain(ended error) (canRestart, diskWasFull bool) { return node.CanStartAgain(ended) }

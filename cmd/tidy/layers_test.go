@@ -22,7 +22,7 @@ var layers = []struct{ name, patterns string }{
 		cluster/measure cluster/operate cluster/schemas cluster/security`},
 	{"parts of a node", "cluster/* cluster/node/* cluster/schemas/registry"},
 	{"request handlers", "cluster/serve/api"},
-	{"node", "cluster cluster/node/laststart cluster/node/protection"},
+	{"node", "cluster cluster/node cluster/node/laststart cluster/node/protection"},
 	{"command libraries", "cmd/internal cmd/kraftgo/*"},
 	{"commands", "cmd/kraftgo cmd/kraftgo/internal/root cmd/kraftgo/internal/*cmd"},
 	// The last two layers are above the product, so that its binary contains neither.

@@ -5,7 +5,7 @@
 //	request -> guard (host, origin) -> session (cookie, or anonymous) -> page or change
 //
 // In a node, that client connects to each broker's internal listener, and names a client listener and the
-// browser's address (cluster/console.go). The broker serves the connection as one of that listener, from
+// browser's address (cluster/node/console.go). The broker serves the connection as one of that listener, from
 // that address, with its authentication, ACLs and quotas.
 //
 // Code names pages by paths from the root. Templates and redirects put the base of a session with a cookie
