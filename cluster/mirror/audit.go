@@ -78,16 +78,16 @@ func (l *link) scan(ctx context.Context, f func(*source) error) error {
 	return l.follower.service.withScanClient(ctx, l.definition, f)
 }
 
-// maxAuditKeys bounds the memory of an audit, to about 80 MB. A log with more keys is read several times.
+// MaxAuditKeys bounds the memory of an audit, to about 80 MB. A log with more keys is read several times.
 // Tests lower it.
-var maxAuditKeys = 2 << 20
+var MaxAuditKeys = 2 << 20
 
-// auditKeys returns maxAuditKeys, or fewer if all audits together would take more than an eighth of
+// auditKeys returns MaxAuditKeys, or fewer if all audits together would take more than an eighth of
 // the node's memory.
 func (s *Service) auditKeys() int {
 	const bytesPerKey = 40
 	if s.opts.MemoryBytes <= 0 {
-		return maxAuditKeys
+		return MaxAuditKeys
 	}
-	return int(min(int64(maxAuditKeys), s.opts.MemoryBytes/8/maxScans/bytesPerKey))
+	return int(min(int64(MaxAuditKeys), s.opts.MemoryBytes/8/maxScans/bytesPerKey))
 }

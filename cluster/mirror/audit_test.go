@@ -16,7 +16,7 @@ import (
 func TestAuditFindsEachKeyOnceInSeveralPasses(t *testing.T) {
 	source, target := newSites(t)
 	source.create("t", 1, "cleanup.policy=compact", "segment.ms=50", "delete.retention.ms=50")
-	const count = 4 * mirror.MaxAuditKeys // of the keys that stay, and of those that are deleted
+	count := 4 * mirror.MaxAuditKeys // of the keys that stay, and of those that are deleted
 	var records, tombstones []string
 	for i := range count {
 		records, tombstones = append(records, fmt.Sprint("kept", i, "=1"), fmt.Sprint("gone", i, "=1")), append(tombstones, fmt.Sprint("gone", i))

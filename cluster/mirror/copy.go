@@ -31,9 +31,9 @@ const (
 	holdPause = 20 * time.Millisecond
 )
 
-// silenceDelay is how long a source may send nothing below its high watermark before that is a problem.
+// SilenceDelay is how long a source may send nothing below its high watermark before that is a problem.
 // Tests lower it.
-var silenceDelay = 10 * time.Second
+var SilenceDelay = 10 * time.Second
 
 // trouble is why something fails, and since when.
 type trouble struct {
@@ -92,7 +92,7 @@ type partitionCopy struct {
 	sourceStart, sourceEnd, sourceStable wire.Offset
 	earlierStable                        wire.Offset // see checkTransactions
 	gapless                              offsetRange // of the log, as far as hasGapFrom has read it
-	silentSince                          time.Time   // see silenceDelay; zero: the source is not silent
+	silentSince                          time.Time   // see SilenceDelay; zero: the source is not silent
 	isPastEnd                            bool        // the last response had a batch above its high watermark
 	confirmedAt                          time.Time   // when a cut-over last asked for the verification at confirmedEnd
 	confirmedEnd                         wire.Offset
@@ -471,7 +471,7 @@ func (c *partitionCopy) noteSilence() {
 // silence returns the problem of a partition whose source has been silent for long, or "".
 func (c *partitionCopy) silence() string {
 	switch {
-	case c.silentSince.IsZero() || time.Since(c.silentSince) < silenceDelay:
+	case c.silentSince.IsZero() || time.Since(c.silentSince) < SilenceDelay:
 		return ""
 	case c.isPastEnd:
 		return fmt.Sprintf("the source sends a damaged batch, with offsets past its end %d", c.sourceEnd)

@@ -1,18 +1,15 @@
 package mirror_test
 
 import (
-	"flag"
-	"os"
-	"runtime"
-	"strconv"
 	"testing"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/mirror"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
-// TestMain runs more tests at the same time than there are processors, since a test mostly waits for
-// the pauses of its mirror. The flag -parallel overrides that.
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", strconv.Itoa(4*runtime.GOMAXPROCS(0))); err != nil {
-		panic(err)
-	}
-	os.Exit(m.Run())
+	// With the real values, the tests of mirrors would wait for half a minute, or need millions of keys.
+	mirror.SilenceDelay, mirror.UnreadableDelay, mirror.MaxAuditKeys = 500*time.Millisecond, 8*time.Second, 50
+	nodetest.Main(m)
 }

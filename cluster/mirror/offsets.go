@@ -141,7 +141,7 @@ func (w *steward) followOffsets(ctx context.Context, d *definition, src *source)
 		w.takeSnapshot(m, &found)
 		held, heldErr = w.releaseSnapshot(ctx, d, src)
 	}
-	if w.waiting != nil && time.Since(w.waiting.takenAt) > unreadableDelay && len(held) > 0 {
+	if w.waiting != nil && time.Since(w.waiting.takenAt) > UnreadableDelay && len(held) > 0 {
 		f.notCarried = append(f.notCarried, operate.MirrorOmitted{Kind: "group", Reason: fmt.Sprintf("the offsets of %s ago wait until the records before them are copied, and their transactions have ended, in %s",
 			time.Since(w.waiting.takenAt).Round(time.Second), plural.Count(len(held), "partition"))})
 	}

@@ -78,7 +78,7 @@ func (s *sourceScan) next(ctx context.Context) (p part, err error) {
 		if p, err = s.fetch(ctx); err == nil {
 			break
 		}
-		if s.route = nil; time.Since(begin) > silenceDelay+sourceTimeout/2 || !sleep(ctx, 5*minRetryPause, nil) {
+		if s.route = nil; time.Since(begin) > SilenceDelay+sourceTimeout/2 || !sleep(ctx, 5*minRetryPause, nil) {
 			break
 		}
 	}

@@ -19,8 +19,8 @@ import (
 // and the results were not, a failover would skip their input. So offsets are copied only when the replicas here
 // have all that the source had after the offsets were read, with the ends of the transactions among it.
 
-// unreadableDelay is how long a partition that cannot be read holds the offsets back. Tests lower it.
-var unreadableDelay = 30 * time.Second
+// UnreadableDelay is how long a partition that cannot be read holds the offsets back. Tests lower it.
+var UnreadableDelay = 30 * time.Second
 
 // snapshot has offsets of the source that wait for records.
 type snapshot struct {
@@ -144,7 +144,7 @@ func (s *snapshot) arrearsOf(m *metadata.Image, mirror string, statuses leaderSt
 				if s.hasGap(p) {
 					a.gaps = append(a.gaps, at)
 				}
-			case p != nil && p.Problem != "" && p.MillisBehind > unreadableDelay.Milliseconds() || i >= here && time.Since(s.takenAt) > unreadableDelay:
+			case p != nil && p.Problem != "" && p.MillisBehind > UnreadableDelay.Milliseconds() || i >= here && time.Since(s.takenAt) > UnreadableDelay:
 				a.unreadable = append(a.unreadable, at)
 			default:
 				a.awaited = append(a.awaited, at)
@@ -166,7 +166,7 @@ func (w *steward) releaseSnapshot(ctx context.Context, d *definition, src *sourc
 	}
 	m := w.service.image()
 	a := s.arrearsOf(m, w.name, w.service.askLeaders(ctx, m, call{Kind: callStatus, Mirror: w.name}, readOnlyTopics(m, w.name)))
-	if s.overdue = nil; time.Since(s.takenAt) > unreadableDelay {
+	if s.overdue = nil; time.Since(s.takenAt) > UnreadableDelay {
 		s.overdue = a.awaited
 	}
 	if len(a.awaited) > 0 || len(a.unreadable) > 0 && src == nil {

@@ -26,7 +26,8 @@ var layers = []struct{ name, patterns string }{
 	{"command libraries", "cmd/internal cmd/kraftgo/*"},
 	{"commands", "cmd/kraftgo cmd/kraftgo/internal/root cmd/kraftgo/internal/*cmd"},
 	// The last two layers are above the product, so that its binary contains neither.
-	{"test support", `cluster/tests cluster/kraftgotest cluster/schemas/internal/schematest cluster/security/sso/ssotest cmd/kraftgo/internal/commandtest
+	{"test support", `cluster/tests cluster/kraftgotest cluster/schemas/internal/schematest
+		cluster/security/clientlogin/logintest cluster/security/sso/ssotest cmd/kraftgo/internal/commandtest
 		coordinator/shard/shardtest metadata/reference`},
 	{"tools", "cmd"},
 }

@@ -1,37 +1,9 @@
 package clientlogin
 
 import (
-	"encoding/pem"
-	"fmt"
-	"io"
-	"log"
-	"net/http"
-	"net/http/httptest"
-	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/golang-jwt/jwt/v5"
 )
-
-// startIssuer starts a token endpoint with TLS. Its unsigned tokens are valid for the given time.
-// It returns the properties that name it, a file with its certificate, and the number of tokens.
-func startIssuer(t *testing.T, lifetime time.Duration) (properties map[string]string, certificate string, issued *atomic.Int32) {
-	issued = new(atomic.Int32)
-	issuer := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		issued.Add(1)
-		token, _ := jwt.NewWithClaims(jwt.SigningMethodNone, jwt.MapClaims{"sub": "shop", "exp": time.Now().Add(lifetime).Unix()}).SignedString(jwt.UnsafeAllowNoneSignatureType)
-		fmt.Fprintf(w, `{"access_token":%q}`, token)
-	}))
-	issuer.Config.ErrorLog = log.New(io.Discard, "", 0)
-	issuer.StartTLS()
-	t.Cleanup(issuer.Close)
-	properties = map[string]string{
-		"sasl.oauthbearer.token.endpoint.url":           issuer.URL,
-		"sasl.oauthbearer.client.credentials.client.id": "shop", "sasl.oauthbearer.client.credentials.client.secret": "s",
-	}
-	return properties, writeFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}))), issued
-}
 
 func TestWhichAuthoritiesAreTrustedForTheIssuer(t *testing.T) {
 	properties, right, _ := startIssuer(t, time.Hour)

@@ -2,27 +2,16 @@ package clientlogin
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/security/clientlogin/logintest"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
-
-func writeFile(t *testing.T, text string) string {
-	t.Helper()
-	name := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return name
-}
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -33,33 +22,11 @@ func must[T any](value T, err error) T {
 
 func newAuthority(*testing.T) *tlskeys.Authority { return must(tlskeys.NewAuthority(time.Hour)) }
 
-// parseProperties reads NAME=VALUE|NAME=VALUE.
-func parseProperties(text string) map[string]string {
-	out := map[string]string{}
-	for line := range strings.SplitSeq(text, "|") {
-		name, value, _ := strings.Cut(line, "=")
-		out[name] = value
-	}
-	return out
-}
+var writeFile, parseProperties, startIssuer = logintest.WriteFile, logintest.ParseProperties, logintest.StartIssuer
 
-// send returns portable properties as a broker gets them, and removes the files that they were made of.
 func send(t *testing.T, properties map[string]string, files ...string) (portable map[string]string, notes string) {
 	t.Helper()
-	made, list, err := Portable(properties)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := must(json.Marshal(made))
-	for _, file := range files {
-		if err := os.Remove(file); err != nil || strings.Contains(string(text), filepath.Dir(file)) {
-			t.Fatalf("remove %s: %v; want no error, and no such path in %s", file, err, text)
-		}
-	}
-	if err := json.Unmarshal(text, &portable); err != nil || portable == nil {
-		t.Fatalf("got %s and the error %v, want a map", text, err)
-	}
-	return portable, strings.Join(list, "\n")
+	return logintest.Send(t, Portable, properties, files...)
 }
 
 // The settings for the brokers serve the issuer too, also if the brokers have no TLS.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
-	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
 // bearsMetrics has the clients on both sides of the versions from which brokers ask for metrics.
@@ -49,7 +49,11 @@ func TestClientsWithTheirDefaults(t *testing.T) {
 
 // runWithDefaults runs the clients side by side, and checks which of them have pushed metrics.
 func runWithDefaults(t *testing.T, p *process, commands map[string][]string, seconds int, asks bool) {
-	client := nodetest.ManualClient(t, []string{p.clientAddr})
+	client, err := kgo.NewClient(kgo.SeedBrokers(p.clientAddr), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(50*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
 	var running sync.WaitGroup
 	for name, words := range commands {
 		running.Go(func() {

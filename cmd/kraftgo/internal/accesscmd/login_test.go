@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/security/sso/ssotest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 )
 
@@ -47,8 +48,8 @@ func TestLoginByTheDeviceFlow(t *testing.T) {
 		}
 	}
 
-	provider.Behave(ssotest.Behavior{Groups: []string{"staff"}, Response: map[string]any{"user_code": "WDJB" + commandtest.HostileName}, AccessClaims: map[string]any{"preferred_username": commandtest.HostileName}})
-	commandtest.CheckStaysText(t, "login", want("login prod --no-tls --client-id commands --parameter resource=urn:kafka --issuer "+provider.URL, 0, provider.URL+"/activate", "code WDJB", "profile prod is logged in as "))
+	provider.Behave(ssotest.Behavior{Groups: []string{"staff"}, Response: map[string]any{"user_code": "WDJB" + texttest.HostileName}, AccessClaims: map[string]any{"preferred_username": texttest.HostileName}})
+	texttest.CheckStaysText(t, "login", want("login prod --no-tls --client-id commands --parameter resource=urn:kafka --issuer "+provider.URL, 0, provider.URL+"/activate", "code WDJB", "profile prod is logged in as "))
 	want("topic list --profile prod", 0, "orders")
 	want("profile show prod", 0, "OAUTHBEARER")
 	files, _ := filepath.Glob(string(file) + "*")
@@ -120,7 +121,7 @@ func TestLoginThroughABrowserWithTheIDToken(t *testing.T) {
 	sh.Must(t, "", "acl", "grant", "alice", "describe", "topic", "orders")
 	sh.Must(t, "", "profile", "set", "prod", "-b", address)
 	provider.Behave(ssotest.Behavior{Response: map[string]any{"access_token": "opaque"}})
-	flags := []string{"--browser", "--no-tls", "--issuer", provider.URL, "--client-id", ssotest.ClientID, "--client-secret-file", commandtest.WriteFile(t, commandtest.AsUTF16(ssotest.ClientSecret+"\r\n"))}
+	flags := []string{"--browser", "--no-tls", "--issuer", provider.URL, "--client-id", ssotest.ClientID, "--client-secret-file", commandtest.WriteFile(t, texttest.AsUTF16(ssotest.ClientSecret+"\r\n"))}
 	logInThroughBrowser(t, sh, 2, "--id-token", flags...)
 	logInThroughBrowser(t, sh, 0, "logged in as alice", append(flags, "--id-token")...)
 	logInThroughBrowser(t, sh, 0, "logged in as alice") // the flags are kept

@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -135,7 +136,7 @@ func TestScrapeTargets(t *testing.T) {
 func TestAlertsSuggestOnlyPlainNames(t *testing.T) {
 	t.Parallel()
 	functions := template.FuncMap{"match": regexp.MatchString} // as Prometheus defines it
-	for name, isPlain := range map[string]bool{"billing-1.eu": true, "a;touch x": false, "--yes": false, escape.Name(commandtest.HostileName): false} {
+	for name, isPlain := range map[string]bool{"billing-1.eu": true, "a;touch x": false, "--yes": false, escape.Name(texttest.HostileName): false} {
 		for _, a := range dashboards.Alerts() {
 			if !strings.Contains(a.Advice, "$labels.topic") && !strings.Contains(a.Advice, "$labels.consumergroup") {
 				continue

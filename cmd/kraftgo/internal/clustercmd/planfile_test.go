@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 )
 
 // A plan that another program has saved is read correctly, or refused with the reason. A field that
@@ -14,7 +14,7 @@ import (
 func TestNoPlanIsMisread(t *testing.T) {
 	t.Parallel()
 	const whole = `{"version":1,"partitions":[{"topic":"t","partition":1,"replicas":[2,1],"log_dirs":["any","any"]}]}`
-	for _, text := range []string{whole, "\ufeff" + whole, commandtest.AsUTF16(whole), strings.ReplaceAll(whole, `"version":1,`, ""), strings.ReplaceAll(whole, ",", ",\r\n")} {
+	for _, text := range []string{whole, "\ufeff" + whole, texttest.AsUTF16(whole), strings.ReplaceAll(whole, `"version":1,`, ""), strings.ReplaceAll(whole, ",", ",\r\n")} {
 		if plan, err := parsePlan([]byte(text)); fmt.Sprint(plan) != "&{[{t 1 [2 1]}] [] false}" {
 			t.Errorf("%s: got the plan %v and the error %v; want only partition t:1 with the replicas 2 and 1", text, plan, err)
 		}

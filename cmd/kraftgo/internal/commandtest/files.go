@@ -1,13 +1,11 @@
 package commandtest
 
 import (
-	"encoding/binary"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
 )
@@ -63,15 +61,6 @@ func LoginFlags(t *testing.T, address, user string) []string {
 		t.Fatal(err)
 	}
 	return []string{"-b", address, "--command-config", name}
-}
-
-// AsUTF16 returns text as Windows saves it in UTF-16.
-func AsUTF16(text string) string {
-	var out []byte
-	for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
-		out = binary.LittleEndian.AppendUint16(out, unit)
-	}
-	return string(out)
 }
 
 // NumberedLines returns a line for each number in a range.

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // LockedBuffer is a buffer for standard error. The goroutines of client libraries can write to it
@@ -56,23 +54,6 @@ func WantTexts(t *testing.T, output string, texts ...string) {
 	for _, text := range texts {
 		if !strings.Contains(strings.Join(strings.Fields(output), " "), text) {
 			t.Errorf("got\n%s\nwant %q in it", output, text)
-		}
-	}
-}
-
-// HostileName has escape sequences, a forged row, a byte that is not UTF-8, and a shell command.
-// PlainHostileName is the same as valid UTF-8.
-const (
-	HostileName      = PlainHostileName + "\xfc"
-	PlainHostileName = "=g\x1b[2J\u009b\u202e\nforged\t';touch x;'"
-)
-
-// CheckStaysText fails the test if a terminal would not show output as it is.
-func CheckStaysText(t *testing.T, source, output string) {
-	t.Helper()
-	for line := range strings.SplitSeq(output, "\n") {
-		if !escape.IsVisible(strings.ReplaceAll(line, "\t", "")) || strings.HasPrefix(line, "forged") {
-			t.Errorf("%s has the line %q, want names escaped", source, line)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 )
 
 // Files with offsets are read as Kafka's tool, spreadsheets and people write them.
@@ -29,7 +30,7 @@ func TestOffsetsFiles(t *testing.T) {
 		"t,0,5\nt,x,5\n":                         `line 2 has partition "x": want a number from 0`,
 		"t,0,-1\n":                               `line 1 has offset "-1": want a number from 0`,
 		"t,0,5\nt,0,6\n":                         "line 2 has another offset for partition 0 of topic t than an earlier line",
-		commandtest.AsUTF16("t,0,5\r\n"):         "map[t:map[0:5]]",
+		texttest.AsUTF16("t,0,5\r\n"):            "map[t:map[0:5]]",
 		"topic,partition,offset,note\nt,0,5,x\n": "map[t:map[0:5]]",
 		"app,topic,partition,offset\ng,t,0,5\nh,t,0,6\n":        "map[t:map[0:5]]",
 		"topic,partition,offset\nt,0,1,500\n":                   "it has no offsets of group g, only of others (1)",
@@ -130,7 +131,7 @@ func TestExportedGroupsAreNoFormulas(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	groups := []string{"=1+1", commandtest.HostileName, " a", "a"}
+	groups := []string{"=1+1", texttest.HostileName, " a", "a"}
 	for i, group := range groups {
 		if err := kadm.NewClient(client).CommitAllOffsets(t.Context(), group, kadm.Offsets{"t": {0: {Topic: "t", At: int64(i), LeaderEpoch: -1}}}); err != nil {
 			t.Fatal(err)
@@ -141,7 +142,9 @@ func TestExportedGroupsAreNoFormulas(t *testing.T) {
 		t.Errorf("got\n%swant no line that begins a formula", file)
 	}
 	for i, group := range groups {
-		if offsets, err := parseOffsets([]byte(file), group); err != nil || offsets["t"][0] != int64(i) {
+		sh.Must(t, "", "group", "delete", group)
+		sh.Must(t, file, "group", "reset", group, "--from-file", "-", "--yes")
+		if offsets, err := kadm.NewClient(client).FetchOffsets(t.Context(), group); err != nil || len(offsets) == 0 || offsets["t"][0].At != int64(i) {
 			t.Errorf("group %q: read %v, %v; want offset %d", group, offsets, err, i)
 		}
 	}

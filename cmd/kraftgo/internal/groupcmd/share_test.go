@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 )
 
 func TestShareGroupsAreListedDescribedResetAndDeleted(t *testing.T) {
@@ -103,15 +104,15 @@ func TestNamesOfShareGroupsAndTheirLettersStayText(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
 	q := sh.NewQueue(t)
-	q.Group = commandtest.PlainHostileName
-	sh.Must(t, commandtest.HostileName, "produce", q.Topic, "--key", commandtest.HostileName)
+	q.Group = texttest.PlainHostileName
+	sh.Must(t, texttest.HostileName, "produce", q.Topic, "--key", texttest.HostileName)
 	q.Want("group reset GROUP --share --topic TOPIC --to start --yes", 0)
 	q.Must("group reset GROUP-other --topic TOPIC --to start --yes")
 	check := func(lines ...string) {
 		t.Helper()
 		for _, line := range lines {
 			stdout, stderr, _ := sh.Run("", q.Words(line)...)
-			if commandtest.CheckStaysText(t, line, stdout+stderr); !strings.Contains(stdout+stderr, "forged") {
+			if texttest.CheckStaysText(t, line, stdout+stderr); !strings.Contains(stdout+stderr, "forged") {
 				t.Errorf("%s printed %q, want the name in it", line, stdout+stderr)
 			}
 		}
@@ -123,6 +124,6 @@ func TestNamesOfShareGroupsAndTheirLettersStayText(t *testing.T) {
 	check("cluster health", "group describe GROUP", "group list --lag")
 	q.UseDeadLetters("true")
 	q.AwaitLetters(1)
-	q.WriteLetter("null", "GROUP", 0, "--header", "__dlq.errors.message="+commandtest.HostileName)
+	q.WriteLetter("null", "GROUP", 0, "--header", "__dlq.errors.message="+texttest.HostileName)
 	check("group dead-letters GROUP", "group resend GROUP --to-topic TOPIC --yes")
 }

@@ -1,6 +1,7 @@
 package loadtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ type Load struct {
 	Records  int64         // ends after so many; 0: no limit
 	Duration time.Duration // ends after this time; 0: no limit
 	Progress func(Result)  // called each second, if it is not nil
+	// These say how long a client waits for its first and for its last acknowledgements; 0: defaultAckTimeout.
+	WarmUpTimeout, FlushTimeout time.Duration
 }
 
 // run runs a function for each client, and returns the result when all have ended. An error of one
@@ -119,9 +122,9 @@ func (l *Load) write(ctx context.Context, r *recorder, fill func(value []byte, d
 		var failure atomic.Pointer[error]
 		// While the client's buffer is full, c.Produce waits for a broker, however long that takes.
 		// Only closing the client ends the wait. So when the measurement ends, the records in the
-		// buffer have flushTimeout to be acknowledged. If they are not, the client is closed.
+		// buffer have FlushTimeout to be acknowledged. If they are not, the client is closed.
 		defer context.AfterFunc(ctx, func() {
-			if err := flush(c); err != nil {
+			if err := l.flush(c); err != nil {
 				failure.CompareAndSwap(nil, &err)
 				c.Close()
 			}
@@ -142,7 +145,7 @@ func (l *Load) write(ctx context.Context, r *recorder, fill func(value []byte, d
 				acknowledged(partition, due)
 			})
 		}
-		err = flush(c)
+		err = l.flush(c)
 		if first := failure.Load(); first != nil {
 			err = *first
 		}
@@ -163,7 +166,7 @@ func (l *Load) warmUp(ctx context.Context, c *kgo.Client) error {
 	}
 	// The client library repeats some errors without end, for example that too few replicas are in
 	// sync.
-	limited, cancel := context.WithTimeout(ctx, warmUpTimeout)
+	limited, cancel := context.WithTimeout(ctx, cmp.Or(l.WarmUpTimeout, defaultAckTimeout))
 	defer cancel()
 	if err := c.ProduceSync(limited, records...).FirstErr(); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("write to %s: %w", l.Topic, err)
@@ -171,18 +174,15 @@ func (l *Load) warmUp(ctx context.Context, c *kgo.Client) error {
 	return nil
 }
 
-// warmUpTimeout is how long a client waits for its first acknowledgements. Tests shorten it.
-var warmUpTimeout = 30 * time.Second
-
-// flushTimeout is how long a client waits for the last acknowledgements. Tests shorten it.
-var flushTimeout = 30 * time.Second
+const defaultAckTimeout = 30 * time.Second
 
 // flush waits until all records were acknowledged or have failed.
-func flush(c *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+func (l *Load) flush(c *kgo.Client) error {
+	timeout := cmp.Or(l.FlushTimeout, defaultAckTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	if err := c.Flush(ctx); err != nil {
-		return fmt.Errorf("the last records were not acknowledged within %s: %w", flushTimeout, err)
+		return fmt.Errorf("the last records were not acknowledged within %s: %w", timeout, err)
 	}
 	return nil
 }

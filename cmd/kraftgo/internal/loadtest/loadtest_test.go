@@ -93,10 +93,9 @@ func TestConnectingDoesNotCount(t *testing.T) {
 
 // A measurement also ends if the buffer of the client is full, and no broker answers any more.
 func TestProduceEndsWithoutBrokers(t *testing.T) {
-	defer func(before time.Duration) { flushTimeout = before }(flushTimeout)
-	flushTimeout = 100 * time.Millisecond
 	broker := kraftgotest.Start(t, nil)
 	l := Load{Topic: "t", Partitions: 1, Options: []kgo.Opt{kgo.SeedBrokers(broker.Client()), kgo.AllowAutoTopicCreation(), kgo.MaxBufferedRecords(10)}, Clients: 1, Size: 100}
+	l.FlushTimeout = 100 * time.Millisecond
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	l.Progress = func(r Result) {
@@ -124,7 +123,6 @@ func TestProduceEndsWithoutBrokers(t *testing.T) {
 // replica is in sync, and min.insync.replicas is 2.
 func TestProduceEndsWithTooFewReplicasInSync(t *testing.T) {
 	wait.Long(t)
-	defer func(before time.Duration) { warmUpTimeout = before }(warmUpTimeout)
 	broker := kraftgotest.Start(t, map[string]string{"min.insync.replicas": "2"})
 	other := broker.Join(nil)
 	l := Load{Topic: "t", Partitions: 1, Options: []kgo.Opt{kgo.SeedBrokers(broker.Client()), kgo.AllowAutoTopicCreation()}, Clients: 1, Size: 100, Duration: time.Second}
@@ -137,7 +135,7 @@ func TestProduceEndsWithTooFewReplicasInSync(t *testing.T) {
 		t.Fatal(err)
 	}
 	other.Stop()
-	warmUpTimeout = 2 * time.Second
+	l.WarmUpTimeout = 2 * time.Second
 	if _, err := Produce(t.Context(), l); err == nil || !strings.Contains(err.Error(), "write to t") {
 		t.Errorf("got the error %v, want one about the writes to the topic", err)
 	}

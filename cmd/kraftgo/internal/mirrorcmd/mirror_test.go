@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 )
 
 // startSource starts a cluster with three records in the topic orders, of which the group billing has read two.
@@ -263,12 +264,12 @@ func TestNamesFromASourceStayText(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	source := startSource(t, sh)
 	sh.StartBroker(t, nil)
-	sh.Must(t, "", "group", "reset", commandtest.PlainHostileName, "--topic", "orders", "--to", "start", "--yes", "-b", source.Client())
+	sh.Must(t, "", "group", "reset", texttest.PlainHostileName, "--topic", "orders", "--to", "start", "--yes", "-b", source.Client())
 	sh.Must(t, "", "mirror", "create", "old", "--from", source.Client(), "--groups", "(?s).*|\x1b\nforged")
 	sh.WaitForOutput(t, "a b c", readOrders...)
 	for _, line := range []string{"mirror alter old --rate 1MB", "mirror status", "mirror cutover old --quiet 100ms"} {
 		stdout, stderr, _ := sh.Run("", strings.Fields(line)...)
-		commandtest.CheckStaysText(t, line, stdout+stderr)
+		texttest.CheckStaysText(t, line, stdout+stderr)
 		commandtest.WantTexts(t, stdout+stderr, "forged")
 	}
 }

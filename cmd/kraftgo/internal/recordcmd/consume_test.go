@@ -2,6 +2,7 @@ package recordcmd
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
 )
 
@@ -75,7 +77,7 @@ func TestLastRecordsAreTheSameInEachRun(t *testing.T) {
 
 func TestATerminalGetsRecordsAndJSONEscaped(t *testing.T) {
 	t.Parallel()
-	name := []byte(strings.ReplaceAll(commandtest.PlainHostileName, "\n", ""))
+	name := []byte(strings.ReplaceAll(texttest.PlainHostileName, "\n", ""))
 	record := &kgo.Record{Key: name, Value: name, Headers: []kgo.RecordHeader{{Key: string(name), Value: name}}}
 	for _, text := range []string{"raw", "json", `%k %v %h\n`} {
 		format, err := records.ParseFormat(text)
@@ -83,16 +85,17 @@ func TestATerminalGetsRecordsAndJSONEscaped(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := format(nil, record)
-		commandtest.CheckStaysText(t, "format "+text, string(forTerminal(format, text == "json")(nil, record)))
+		texttest.CheckStaysText(t, "format "+text, string(forTerminal(format, text == "json")(nil, record)))
 		if after := format(nil, record); !bytes.Equal(before, after) {
 			t.Errorf("the record has become %q, want it unchanged", after)
 		}
 	}
 	var out strings.Builder
-	if _, err := io.WriteString(terminal.JSONWriter{Terminal: &out}, "\"\u009b\"\n"); err != nil || commandtest.Parse[string](t, out.String()) != "\u009b" {
+	var value string
+	if _, err := io.WriteString(terminal.JSONWriter{Terminal: &out}, "\"\u009b\"\n"); err != nil || json.Unmarshal([]byte(out.String()), &value) != nil || value != "\u009b" {
 		t.Errorf("got %q, %v; want the same JSON value", out.String(), err)
 	}
-	commandtest.CheckStaysText(t, "JSON", out.String())
+	texttest.CheckStaysText(t, "JSON", out.String())
 }
 
 func TestDoubtfulResultsGetANoteAndStayAsTheyAre(t *testing.T) {

@@ -123,6 +123,13 @@ const (
 	pollsAfterCheck  = 4
 )
 
+// countEmptyPoll reports whether the leaders must be asked after this poll, and whether it is the last one.
+func (e *endOffsets) countEmptyPoll() (mustAsk, isLast bool) {
+	e.emptyPolls++
+	isLast = e.emptyPolls >= pollsBeforeCheck+pollsAfterCheck
+	return e.emptyPolls == pollsBeforeCheck || isLast, isLast
+}
+
 // handleEmptyPoll is called after each poll without a record. It reports whether the run is over
 // because no records are left to read. It returns an error if the leaders of the remaining
 // partitions do not answer.
@@ -130,9 +137,8 @@ func (e *endOffsets) handleEmptyPoll(c *cli.Context, r *consumeRun) (bool, error
 	if r.group != "" && !r.assigned.Load() {
 		return false, nil // the group has not assigned partitions yet
 	}
-	e.emptyPolls++
-	isLast := e.emptyPolls >= pollsBeforeCheck+pollsAfterCheck
-	if e.emptyPolls != pollsBeforeCheck && !isLast {
+	mustAsk, isLast := e.countEmptyPoll()
+	if !mustAsk {
 		return false, nil
 	}
 	s, err := connection.Open(c)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 )
 
 func TestProduceReadsFilesOfSpreadsheetsAndShells(t *testing.T) {
@@ -21,7 +22,7 @@ func TestProduceReadsFilesOfSpreadsheetsAndShells(t *testing.T) {
 		t.Errorf("exit %d, %s; want 0, and a note with the separator", code, stderr)
 	}
 	sh.Fails(t, 1, "want one ASCII character", "produce", "t", "--input", "csv", "--separator", ";;")
-	sh.Must(t, commandtest.AsUTF16(`{"value":"\u00fc","timestamp":"2023-11-14 22:13:20+0000"}`+"\r\n"+`{"value":"now","timestamp":null}`), "produce", "t", "--input", "json")
+	sh.Must(t, texttest.AsUTF16(`{"value":"\u00fc","timestamp":"2023-11-14 22:13:20+0000"}`+"\r\n"+`{"value":"now","timestamp":null}`), "produce", "t", "--input", "json")
 	got := sh.Must(t, "", "consume", "t", "--from", "start", "--until", "end", "--format", `%v %T\n`)
 	if !regexp.MustCompile(`^\{"id":"1","price,net":"2,50"\} \d{13}\n\x{fc} 1700000000000\nnow \d{13}\n$`).MatchString(got) {
 		t.Errorf("got\n%swant the row and the two lines with their times", got)

@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
@@ -50,9 +51,9 @@ func TestNamesFromClientsStayText(t *testing.T) {
 	t.Chdir(t.TempDir()) // for relative file names; this rules out t.Parallel
 	sh.Must(t, "", "topic", "create", "t", "--partitions", "1")
 	sh.Must(t, "a\nb\n", "produce", "t")
-	useHostileName(t, node.Client(), commandtest.HostileName)
+	useHostileName(t, node.Client(), texttest.HostileName)
 	// This name is the escaped form of the other, and must not get the same metric labels.
-	useHostileName(t, node.Client(), escape.Name(commandtest.HostileName))
+	useHostileName(t, node.Client(), escape.Name(texttest.HostileName))
 
 	for _, path := range []string{"/metrics", "/healthz", "/readyz"} {
 		response, err := http.Get("http://" + node.Admin() + path)
@@ -64,14 +65,14 @@ func TestNamesFromClientsStayText(t *testing.T) {
 		if err != nil || response.StatusCode != http.StatusOK {
 			t.Fatalf("%s: status %d, %v: %s; want 200", path, response.StatusCode, err, body)
 		}
-		commandtest.CheckStaysText(t, path, string(body))
+		texttest.CheckStaysText(t, path, string(body))
 		if n := bytes.Count(body, []byte("\nkafka_consumergroup_lag_sum{")); path == "/metrics" && n != 2 {
 			t.Errorf("got the lag of %d groups, want 2", n)
 		}
 	}
 
-	// Each of these must print the name. * stands for commandtest.HostileName, and ? for
-	// commandtest.PlainHostileName.
+	// Each of these must print the name. * stands for texttest.HostileName, and ? for
+	// texttest.PlainHostileName.
 	for _, line := range []string{
 		"group list", "group list --lag", "group describe *", "group describe --all --lag", "group export * *", "group delete *", "group reset * --topic t --to start --execute",
 		"txn list", "txn describe *", "txn abort *",
@@ -80,10 +81,10 @@ func TestNamesFromClientsStayText(t *testing.T) {
 	} {
 		words := strings.Fields(line)
 		for i, word := range words {
-			words[i] = strings.NewReplacer("*", commandtest.HostileName, "?", commandtest.PlainHostileName).Replace(word)
+			words[i] = strings.NewReplacer("*", texttest.HostileName, "?", texttest.PlainHostileName).Replace(word)
 		}
 		stdout, stderr, _ := sh.Run("", words...)
-		commandtest.CheckStaysText(t, line, stdout+stderr)
+		texttest.CheckStaysText(t, line, stdout+stderr)
 		if !strings.Contains(stdout+stderr, "forged") {
 			t.Errorf("%s printed %q, want the name in it", line, stdout+stderr)
 		}
@@ -98,18 +99,18 @@ func TestNamesFromClientsStayText(t *testing.T) {
 			if cmdline.FindFlag(c.Flags, "bootstrap-server") == nil || slices.Contains(commandsWithoutNames, words[0]) || slices.Contains(commandsWithoutNames, strings.Join(words, " ")) {
 				continue
 			}
-			for _, line := range [][]string{words, append(slices.Clone(words), commandtest.HostileName)} {
+			for _, line := range [][]string{words, append(slices.Clone(words), texttest.HostileName)} {
 				stdout, stderr, _ := sh.Run("", line...)
-				commandtest.CheckStaysText(t, strings.Join(words, " "), stdout+stderr)
+				texttest.CheckStaysText(t, strings.Join(words, " "), stdout+stderr)
 			}
 		}
 	}
 	visit(nil, newApp(environ.Env{}).Commands)
-	commandtest.CheckStaysText(t, "completion", sh.Must(t, "", "__complete", "--", "group", "describe", ""))
+	texttest.CheckStaysText(t, "completion", sh.Must(t, "", "__complete", "--", "group", "describe", ""))
 
 	node.Stop()
 	dump := sh.Must(t, "", "storage", "dump", node.Dir(), "--records")
-	if commandtest.CheckStaysText(t, "storage dump", dump); !strings.Contains(dump, "forged") {
+	if texttest.CheckStaysText(t, "storage dump", dump); !strings.Contains(dump, "forged") {
 		t.Errorf("storage dump printed %q, want the name in it", dump)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -229,10 +230,10 @@ func TestTheFilesOfAnAuthorityMayBeInUTF16(t *testing.T) {
 		t.Fatal(err)
 	}
 	key, certificate := string(keyPEM), string(authority.CertificatePEM())
-	for _, keyFile := range []string{key, commandtest.AsUTF16(key)} {
+	for _, keyFile := range []string{key, texttest.AsUTF16(key)} {
 		got, err := readGivenAuthority(map[string]string{
 			"cluster.authority.key.file":         commandtest.WriteFile(t, keyFile),
-			"cluster.authority.certificate.file": commandtest.WriteFile(t, commandtest.AsUTF16(certificate)),
+			"cluster.authority.certificate.file": commandtest.WriteFile(t, texttest.AsUTF16(certificate)),
 		})
 		if err != nil || strings.ReplaceAll(string(got), "\ufeff", "") != key+"\n"+certificate {
 			t.Errorf("got %q and the error %v, want the key and the certificate", got, err)

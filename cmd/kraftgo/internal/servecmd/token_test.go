@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 
@@ -113,7 +114,7 @@ func TestATokenFileMayHaveAByteOrderMarkAndBlanks(t *testing.T) {
 	t.Parallel()
 	want := cluster.Token{Cluster: "c", Seeds: []string{"127.0.0.1:1"}}
 	line := want.String() + "\r\n"
-	for _, file := range []string{"\ufeff" + line, commandtest.AsUTF16(line)} {
+	for _, file := range []string{"\ufeff" + line, texttest.AsUTF16(line)} {
 		if got, err := cluster.ReadTokenFile(commandtest.WriteFile(t, file)); err != nil || got.String() != want.String() {
 			t.Errorf("the file %q gives the token %+v and the error %v, want %+v", file, got, err, want)
 		}

@@ -224,7 +224,7 @@ func TestStorageCheckSumsUp(t *testing.T) {
 		"the log directory is damaged; 2 partitions are damaged; no record is lost": {finding(inspect.DamagedDirectory, "", "m"), finding(inspect.WrongEpoch, "t-0", "t-0/x.log"), finding(inspect.WrongOwner, "t-1", "t-1")},
 		"2 files or directories could not be read":                                  {finding(inspect.Unreadable, "t-0", "t-0/x.log"), finding(inspect.Unreadable, "", "m")},
 	} {
-		var out, errs commandtest.LockedBuffer
+		var out, errs strings.Builder
 		p := &checkPrinter{c: cli.NewContext(&cli.App{Writer: &out, ErrWriter: &errs}, nil, nil)}
 		for _, f := range findings {
 			p.printFinding(f)
@@ -242,7 +242,7 @@ func TestStorageCheckSumsUp(t *testing.T) {
 // A long check prints its progress every few seconds.
 func TestStorageCheckShowsProgress(t *testing.T) {
 	t.Parallel()
-	var errs commandtest.LockedBuffer
+	var errs strings.Builder
 	now := time.Unix(0, 0)
 	p := &checkPrinter{c: cli.NewContext(&cli.App{ErrWriter: &errs}, nil, nil), now: func() time.Time { return now }, lastShown: now}
 	for i := range 12 {
