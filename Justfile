@@ -150,7 +150,7 @@ suspects CASES="100":
 # bits flipped in the logs of three nodes under load, and in every kind of file of one node, which must be found and repaired
 [group('faults on real nodes')]
 flips COUNT="200":
-    SCRUB_FLIPS={{COUNT}} FILE_FLIPS=$(({{COUNT}} / 10)) SCRUB_SEED=${SCRUB_SEED:-$(date +%s)} .ci/gotest ./cluster/tests/e2e/disks -run FlippedBit -v -timeout 60m
+    SCRUB_FLIPS={{COUNT}} FILE_FLIPS=$(({{COUNT}} / 10)) SCRUB_SEED=${SCRUB_SEED:-$(date +%s)} .ci/gotest ./cluster/tests/failures -run FlippedBit -v -timeout 60m
 
 # one of four nodes is taken out under load, or killed and replaced, with MB megabytes of records
 [group('faults on real nodes')]

@@ -25,7 +25,7 @@ import (
 )
 
 //go:generate go test ../../cluster/operate/problems -run Reference -write-reference
-//go:generate go test ./internal/root ../../metadata/config ../../metadata/condition ../../cluster/tests/e2e/requests -run Test(Command|Index|Conditions|Settings|Metrics)Reference -write-reference
+//go:generate go test ./internal/root ../../metadata/config ../../metadata/condition ../../cluster/tests/protocol -run Test(Command|Index|Conditions|Settings|Metrics)Reference -write-reference
 
 // version and commit are set by the release build (-ldflags "-X main.version=..."). If one is "",
 // root.Build returns what the Go linker has recorded.

@@ -9,7 +9,7 @@ import (
 )
 
 // The rates of pipelining producers and of asynchronous commits depend on the overlap. Any further pair needs
-// a test in cluster/tests/e2e/requests/pipelined_test.go.
+// a test in cluster/tests/protocol/requests_pipelined_test.go.
 func TestOnlyProduceAndCommitsOverlap(t *testing.T) {
 	var got [][2]wire.APIKey
 	keys := append(Keys(), -1, 1000)

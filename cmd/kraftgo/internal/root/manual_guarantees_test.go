@@ -9,10 +9,7 @@ import (
 func TestGuaranteesNameTestsThatExist(t *testing.T) {
 	t.Parallel()
 	declaration := regexp.MustCompile(`\nfunc (Test\w+)\(`)
-	var existing []string
-	for _, folder := range []string{"cluster/tests/simnodes", "cluster/tests/e2e", "cluster/tests/e2e/*"} {
-		existing = append(existing, matchesInFiles(t, folder+"/*_test.go", declaration)...)
-	}
+	existing := matchesInFiles(t, "cluster/tests/*/*_test.go", declaration)
 	named := regexp.MustCompile(`Test[A-Z]\w+`).FindAllString(manualPage("guarantees"), -1)
 	if len(named) < 10 {
 		t.Fatalf("found %d names of tests in the page guarantees, want at least 10", len(named))

@@ -1,9 +1,0 @@
-package disks
-
-import (
-	"testing"
-
-	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
-)
-
-func TestMain(m *testing.M) { nodetest.Main(m) }

@@ -1,0 +1,34 @@
+package tests
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+)
+
+func TestDoubtfulSettingsAreAcceptedWithAWarning(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	for _, c := range [][2]string{
+		{"topic create t --config retention.ms=7", "warning: retention.ms=7 is only 7 milliseconds"},
+		{"topic create u --config retention.ms=9d --config retention.ms=1d", "more than once"},
+		{"topic alter t --config retention.ms=604800", "write 7d"},
+		{"topic alter t --config retention.ms=0", "-1 stands for no limit"},
+		{"config set topic t retention.bytes=10", "as in 10MB"},
+		{"config set topic t retention.ms=30d retention.bytes=-1 min.compaction.lag.ms=0", ""},
+		{"config unset topic t retention.ms", "from 2592000000 to 604800000 can delete records"},
+		{"config unset topic u retention.ms", ""},
+		{"topic alter t --config cleanup.policy=compact", "from delete to compact can delete records"},
+		{"topic alter t --config retention.ms=1h", ""},
+		{"config set brokers log.retention.ms=1d", "from 604800000 to 86400000 can delete records"},
+		{"config set broker 1 log.retention.ms=168", "only 168 milliseconds"},
+		{"apply " + commandtest.WriteFile(t, "topics: [{name: v, settings: {retention.ms: 7}}]"), ":1: retention.ms=7 is only"},
+	} {
+		_, notes, code := sh.Run("", strings.Fields(c[0])...)
+		if code != 0 || !strings.Contains(notes, c[1]) || c[1] == "" && notes != "" {
+			t.Errorf("%s: got exit %d and %q, want 0 and %q", c[0], code, notes, c[1])
+		}
+	}
+}

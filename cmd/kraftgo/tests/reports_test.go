@@ -1,0 +1,63 @@
+package tests
+
+import (
+	"github.com/kraftgo/kraftgo/cluster/measure"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+// These types have the fields of the commands' JSON that tests read, as a script would declare them.
+
+type problemReport struct {
+	Severity           operate.Severity
+	Kind               operate.ProblemKind
+	Broker             *int32
+	Partitions, Topics []string
+	Text, Why, Next    string
+}
+
+type healthReport struct {
+	Healthy         bool
+	Problems, Notes []string
+	Details         []problemReport
+}
+
+type checkReport struct {
+	Findings []problemReport
+	Nodes    []struct {
+		Broker  *int32
+		ClockMs *float64 `json:"clock_ms"`
+		measure.Report
+	}
+}
+
+type cordonResult struct {
+	Broker   int32
+	Cordoned bool
+}
+
+type removeResult struct {
+	Broker  int32
+	Removed bool
+}
+
+type planReport struct {
+	Moves    []operate.Move
+	Problems []string
+}
+
+type resendReport struct {
+	operate.ResendResult
+	DryRun            bool
+	UnsendableLetters []operate.DeadLetter
+}
+
+type groupWithLag struct {
+	operate.Group
+	*operate.GroupLag
+}
+
+type switchResult struct {
+	operate.MirrorSwitch
+	DryRun           bool
+	BootstrapServers string
+}
