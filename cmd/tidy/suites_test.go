@@ -14,8 +14,8 @@ var nodeStarters = []string{"cluster/kraftgotest", "cluster/tests/support/nodete
 var suites = []string{
 	"cluster/tests/protocol", "cluster/tests/differential", "cluster/tests/failures", "cluster/tests/features", "cluster/tests/simnodes",
 	"cluster/admin/console", "cmd/kraftgo/tests",
-	// These tests need unexported names too. The two commands link a node anyway.
-	"cluster/operate", "cmd/kraftgo/internal/root", "cmd/kraftgo/internal/servecmd",
+	// These two link a node anyway, and their tests need unexported names too.
+	"cmd/kraftgo/internal/root", "cmd/kraftgo/internal/servecmd",
 }
 
 func TestOnlySuitesStartNodes(t *testing.T) {

@@ -1,3 +1,3 @@
-// Package features tests with whole nodes the mirrors, the schema registry and the share groups. A file's
-// name begins with its subject: mirror, registry or shares.
+// Package features tests with whole nodes the mirrors, the schema registry, the share groups and package operate.
+// A file's name begins with its subject: mirror, registry, shares or operate.
 package features

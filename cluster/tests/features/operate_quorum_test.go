@@ -1,4 +1,4 @@
-package operate_test
+package features
 
 import (
 	"context"

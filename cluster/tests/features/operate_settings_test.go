@@ -1,11 +1,14 @@
-package operate_test
+package features
 
 import (
-	"sync"
+	"fmt"
+	"reflect"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,29 +17,26 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
-// A topic can be so new that the broker does not know it yet. Then settingsOfTopics requests its
-// settings again.
+// A topic can be so new that the broker does not know it yet. Then its settings are requested again.
 func TestSettingsOfANewTopic(t *testing.T) {
 	t.Parallel()
-	address := kraftgotest.Start(t, nil).Client()
-	other, err := kgo.NewClient(kgo.SeedBrokers(address))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer other.Close()
-	create := sync.OnceFunc(func() {
-		if _, err := kadm.NewClient(other).CreateTopic(t.Context(), 1, 1, nil, "new"); err != nil {
-			t.Error(err)
+	s, proxy := newSourceBehindProxy(t)
+	s.create("new", 1)
+	var requests atomic.Int32
+	proxy.edit.Store(new(func(_ kmsg.Request, a kmsg.Response) bool {
+		switch a := a.(type) {
+		case *kmsg.MetadataResponse: // the health needs the settings of a topic that lacks a replica
+			setReplicas(a, []int32{1, 2}, []int32{1})
+		case *kmsg.DescribeConfigsResponse:
+			if len(a.Resources) == 1 && a.Resources[0].ResourceName == "new" && requests.Add(1) == 1 {
+				a.Resources[0].ErrorCode, a.Resources[0].Configs = kerr.UnknownTopicOrPartition.Code, nil
+			}
 		}
-	})
-	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.WithHooks(afterSettings(create)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	got := operate.SettingsOfTopics(operate.NewClient(client), t.Context(), []string{"new"}, []string{"min.insync.replicas"})
-	if got["new"]["min.insync.replicas"] != "1" {
-		t.Errorf("got %v, want the settings of the topic that was created after the first response", got)
+		return true
+	}))
+	h, err := s.Health(s.ctx)
+	if err != nil || requests.Load() < 2 || strings.Contains(fmt.Sprint(h.Notes), "min.insync.replicas of topics") {
+		t.Errorf("got the notes %+v and the error %v after %d requests, want the settings from a second one", h.Notes, err, requests.Load())
 	}
 }
 
@@ -51,7 +51,7 @@ func TestALayoutHasTheLowestDiskLimit(t *testing.T) {
 	defer client.Close()
 	wait.Until(t, "a layout has the limit of the second broker", func() bool {
 		l, err := operate.NewClient(client).Layout(t.Context())
-		return err == nil && l.DiskPercent() == 60
+		return err == nil && reflect.ValueOf(l).Elem().FieldByName("limits").FieldByName("DiskPercent").Int() == 60
 	})
 }
 
