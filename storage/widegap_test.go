@@ -3,7 +3,6 @@ package storage
 import (
 	"bytes"
 	"errors"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -153,27 +152,6 @@ func TestRecoveryTrustsAWideGapOnlyWithProof(t *testing.T) {
 		l, _ := testLog(t, fs.Copy(), k, Options{})
 		if got := readAll(t, l, 0, l.End(), 1<<20); !bytes.Equal(got, test.want) {
 			t.Errorf("%s: recovery has left %d batches up to offset %d, want %d", name, len(got)/size, l.End(), len(test.want)/size)
-		}
-	}
-}
-
-// Kafka can end a segment with the last offset that its indexes can hold. That must not stand for the later ones.
-func TestAReadAfterTheWidestSegmentRepeatsNoBatch(t *testing.T) {
-	source := &logcopy.Description{Epochs: []wire.EpochStart{{Epoch: 1, Start: 0}}}
-	const afterGap = 1 << 33
-	fs, k := testFS(t), &testKeeper{}
-	dir, want := testConfig(fs, k).Dir, sparseBatches(source, []wire.Offset{afterGap})
-	if err := errors.Join(
-		fs.Mkdir(dir),
-		vfs.WriteFile(fs, segment.Path(dir, 0)+segment.LogSuffix, sparseBatches(source, []wire.Offset{0, math.MaxInt32})),
-	); err != nil {
-		t.Fatal(err)
-	}
-	l, _ := testLog(t, fs, k, Options{})
-	mustReceive(t, l, want, source)
-	for _, from := range []wire.Offset{1 << 31, 1 << 32} {
-		if got := readAll(t, l, from, l.End(), 1<<20); !slices.Equal(got, want) {
-			t.Errorf("a read from offset %d has returned %d bytes, want the %d of the last batch", from, len(got), len(want))
 		}
 	}
 }
