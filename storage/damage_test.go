@@ -215,7 +215,7 @@ func TestTheOffsetOfDamageIsKept(t *testing.T) {
 				l, r = testLog(t, fs, k, Options{})
 			}
 			for range 3 {
-				if r.Suspect == "" || strings.Contains(r.Suspect, damagedFromPrefix) || l.Intact() != 3 || l.End() != 10 {
+				if r.Suspect == "" || strings.Contains(r.Suspect, "damaged from offset") || l.Intact() != 3 || l.End() != 10 {
 					t.Fatalf("%s, clean %v: opened with %+v, intact to %d of %d; want suspect, and intact to 3 of 10", name, clean, r, l.Intact(), l.End())
 				}
 				restart()

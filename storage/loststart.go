@@ -1,13 +1,10 @@
 package storage
 
 import (
-	"fmt"
 	"math"
-	"strings"
-)
 
-// lostStartReason begins the reason of a suspect replica that lacks only its oldest segments.
-const lostStartReason = "the oldest segments are missing"
+	"github.com/kraftgo/kraftgo/storage/format"
+)
 
 // checkStartLocked makes the replica suspect if its files begin above the stored start. Otherwise it
 // could lead, and its followers would delete their copies of the missing records.
@@ -24,10 +21,9 @@ func (p *opener) checkStartLocked() error {
 	case p.kept.MayHaveStaleStart:
 		return ignoreFull(l.saveStartLocked(l.Start()))
 	}
-	reason := fmt.Sprintf("%s: the log began at offset %d, and its files begin at %d", lostStartReason, stored, l.Start())
 	// Only the next checkpoint stores the new start. The keeper may defer the syncs of Open, so a power
 	// loss could otherwise keep that start and lose the mark.
-	return l.suspect.markSuspectLocked(reason)
+	return l.suspect.markSuspectLocked(format.LostStartReason(stored, l.Start()))
 }
 
 // beginsWithGapLocked reports whether the log counts as a compacted copy whose first batches were too far
@@ -45,7 +41,9 @@ func (p *opener) beginsWithGapLocked() bool {
 
 // HasOnlyLostStart reports whether the replica is suspect only because its oldest segments are
 // missing. The rest of its log is intact.
-func (d Deleter) HasOnlyLostStart() bool { return strings.HasPrefix(d.Log.Suspect(), lostStartReason) }
+func (d Deleter) HasOnlyLostStart() bool {
+	return format.KindOfReason(d.Log.Suspect()) == format.LostStart
+}
 
 // hasGraveReason reports whether the replica is suspect for a reason that a later one must not replace.
 func (m *suspectMark) hasGraveReason() bool {

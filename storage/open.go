@@ -285,7 +285,7 @@ func (p *opener) readSmallFiles() error {
 			return err
 		}
 		var reason string
-		reason, l.suspect.damagedAt = parseSuspicion(string(b))
+		reason, l.suspect.damagedAt = format.ParseSuspect(b)
 		l.suspect.suspicion.Store(&reason)
 	}
 	if err := l.compacted.load(func(name string) bool { return slices.Contains(p.names, name) }); err != nil {

@@ -1,11 +1,7 @@
 package storage
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
-	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/storage/format"
@@ -79,26 +75,9 @@ func (m *suspectMark) markSuspectLocked(reason string) error {
 	return m.writeSuspicionLocked()
 }
 
-// damagedFromPrefix begins the line of the suspect file that has the offset of the damage. The
-// offset is stored because the next start may not read the damaged batch, and then would not find
-// the damage.
-const damagedFromPrefix = "damaged from offset "
-
-func parseSuspicion(file string) (reason string, damagedAt wire.Offset) {
-	reason, place, _ := strings.Cut(strings.TrimSpace(file), "\n"+damagedFromPrefix)
-	if n, err := strconv.ParseInt(place, 10, 64); err == nil && n >= 0 {
-		return reason, wire.Offset(n)
-	}
-	return cmp.Or(reason, "unknown reason"), noOffset
-}
-
 // writeSuspicionLocked writes the suspect file.
 func (m *suspectMark) writeSuspicionLocked() error {
 	l := m.log
-	b := fmt.Appendln(nil, l.Suspect())
-	if m.damagedAt != noOffset {
-		b = fmt.Appendf(b, "%s%d\n", damagedFromPrefix, m.damagedAt)
-	}
 	if !l.mu.dirMade {
 		if err := l.config.FS.Mkdir(l.config.Dir); err != nil {
 			return err
@@ -108,5 +87,5 @@ func (m *suspectMark) writeSuspicionLocked() error {
 			return err
 		}
 	}
-	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.SuspectFile, b)
+	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.SuspectFile, format.EncodeSuspect(l.Suspect(), m.damagedAt))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -304,7 +305,7 @@ func (m *maintainer) maintainDue() {
 
 // retentionLimit returns the offset below which retention may delete.
 func (m *maintainer) retentionLimit(r *replica) wire.Offset {
-	if r.log.Suspect() == CopyReason {
+	if format.KindOfReason(r.log.Suspect()) == format.IncompleteCopy {
 		return 0 // a copy gets its start from its source, and would begin again if it started later
 	}
 	return m.d.highWatermark(r)

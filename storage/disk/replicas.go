@@ -31,13 +31,10 @@ func (d *Disk) AddLost(replicas ...Replica) error {
 	return d.add(replicas, "the log directory does not have this replica, though it was one of the last in-sync replicas")
 }
 
-// CopyReason is the reason for which [Disk.AddCopy] marks a replica as suspect.
-const CopyReason = "it is a copy of the replica in another log directory, and not complete"
-
 // AddCopy adds a replica that another log directory has too, and whose records the caller copies.
 // The new log is marked suspect, so that an incomplete copy does not count as the replica. When the
 // copy is complete, the caller removes the mark with [storage.Log.ClearSuspect].
-func (d *Disk) AddCopy(r Replica) error { return d.add([]Replica{r}, CopyReason) }
+func (d *Disk) AddCopy(r Replica) error { return d.add([]Replica{r}, format.CopyReason) }
 
 // add implements Add, AddLost and AddCopy. Unless suspectReason is empty, a replica without files
 // is marked suspect for this reason.

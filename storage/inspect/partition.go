@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -66,7 +65,7 @@ func listPartition(fsys vfs.FS, dir string) (p partitionFiles, err error) {
 func (l *logCheck) checkSmallFiles(files *partitionFiles) (epochs []format.EpochStart) {
 	if b := l.readFile(format.SuspectFile); b != nil {
 		kind := Suspect
-		if bytes.HasPrefix(b, []byte(repairedMark)) && bytes.Count(b, []byte("\n")) == 1 {
+		if format.IsAsRepaired(b) {
 			kind = RepairedReplica
 		}
 		l.reportFinding(Finding{Kind: kind, File: l.dir + "/" + format.SuspectFile, Detail: "the node has marked this replica: " + strings.ReplaceAll(strings.TrimSpace(string(b)), "\n", "; ")})

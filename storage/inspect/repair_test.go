@@ -141,7 +141,7 @@ func mustBeRepaired(t testing.TB, fsys *vfs.Mem, end wire.Offset) {
 	n.now.Store(5000)
 	r := n.start(t).Replicas[orders.Key()]
 	defer n.stop(t)
-	if r.Suspect != "" && !strings.HasPrefix(r.Suspect, repairedMark) {
+	if r.Suspect != "" && format.KindOfReason(r.Suspect) != format.Repaired {
 		t.Fatalf("after the repair, the node finds the log suspect: %s", r.Suspect)
 	}
 	if n.log.End() != end {

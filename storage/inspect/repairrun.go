@@ -282,9 +282,6 @@ func (w *dirRepair) removeUnfinished() error {
 	return err
 }
 
-// repairedMark begins the reason in the suspect file of a repaired replica.
-const repairedMark = "repaired by an operator; "
-
 // mark marks the replica as suspect, if records are lost or if it was suspect before. The new mark
 // does not have the offset of the damage. With that offset, the node would refuse appends until it
 // has cut the log there.
@@ -302,7 +299,6 @@ func (w *dirRepair) mark(hasLost bool) error {
 		}
 		wasSuspect = err == nil
 		reason, _, _ = strings.Cut(string(b), "\n")
-		reason = strings.TrimPrefix(reason, repairedMark)
 	}
 	if hasLost {
 		const maxRanges = 10
@@ -319,7 +315,7 @@ func (w *dirRepair) mark(hasLost bool) error {
 	if w.isSuspect = hasLost || wasSuspect; !w.isSuspect {
 		return nil
 	}
-	return vfs.WriteFile(w.fsys, w.dir+"/"+format.SuspectFile, []byte(repairedMark+reason+"\n"))
+	return vfs.WriteFile(w.fsys, w.dir+"/"+format.SuspectFile, format.EncodeSuspect(format.RepairedReason(reason), noOffset))
 }
 
 // replaceSegment writes a new segment, and puts it in the place of the old one. The steps are those

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -262,13 +263,13 @@ func (s *Set) dropCopies(d *disk.Disk) error {
 	var dropped []error
 	for _, r := range d.Replicas() {
 		key := r.Key()
-		if d.Log(key).Suspect() == disk.CopyReason {
+		if format.KindOfReason(d.Log(key).Suspect()) == format.IncompleteCopy {
 			dropped = append(dropped, d.Delete(key))
 			continue
 		}
 		for _, other := range s.working() {
 			l := other.Log(key)
-			if other == d || l == nil || l.Suspect() == disk.CopyReason {
+			if other == d || l == nil || format.KindOfReason(l.Suspect()) == format.IncompleteCopy {
 				continue
 			}
 			own := d.Log(key)
