@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -45,46 +44,55 @@ func (p Policy) rules(topic string) []config.Rule {
 	return rules
 }
 
+// violation is what the policy refuses, and why: the rest of a sentence after violationPrefix. It is
+// empty if the policy allows a request.
+type violation string
+
 const violationPrefix = "The topic policy refuses "
 
-func violation(format string, args ...any) *Refusal {
-	return refuse(wire.ErrPolicyViolation, violationPrefix+format, args...)
+func violationf(format string, args ...any) violation { return violation(fmt.Sprintf(format, args...)) }
+
+// and reports both, since most users may not read the policy.
+func (v violation) and(other violation) violation {
+	if v == "" || other == "" {
+		return v + other
+	}
+	return violationf("%.*s; and %s", 4000-len(violationPrefix), strings.TrimSuffix(string(v), "."), other)
 }
 
-// joinViolations reports both, since most users may not read the policy. Either may be nil.
-func joinViolations(a, b *Refusal) *Refusal {
-	if a == nil || b == nil {
-		return cmp.Or(a, b)
+func (v violation) refusal() *Refusal {
+	if v == "" {
+		return nil
 	}
-	return refuse(wire.ErrPolicyViolation, "%.4000s; and %s", strings.TrimSuffix(a.Message, "."), strings.TrimPrefix(b.Message, violationPrefix))
+	return refuse(wire.ErrPolicyViolation, "%s%s", violationPrefix, v)
 }
 
 // checkNewTopic judges the defaults of a topic too, or a client could avoid a rule by leaving its setting out. The
 // parameter replicas is the number to which the topic grows.
 func (p Policy) checkNewTopic(topic string, partitions, replicas int, stored map[string]string) *Refusal {
-	refusal := joinViolations(p.checkReplicas(topic, replicas), p.checkPartitions(topic, partitions))
+	found := p.checkReplicas(topic, replicas).and(p.checkPartitions(topic, partitions))
 	for _, rule := range p.rules(topic) {
 		value, isSet := stored[rule.Key.Name]
 		if !isSet {
 			value = p.defaultOf(rule.Key, replicas)
 		}
-		refusal = joinViolations(refusal, checkRule(rule, value, isSet))
+		found = found.and(checkRule(rule, value, isSet))
 	}
-	return refusal
+	return found.refusal()
 }
 
-func (p Policy) checkReplicas(topic string, replicas int) *Refusal {
+func (p Policy) checkReplicas(topic string, replicas int) violation {
 	if least := p.limit(topic, config.PolicyMinReplicas); replicas < least {
-		return violation("a replication factor of %d: %s is %d.", replicas, config.PolicyMinReplicas, least)
+		return violationf("a replication factor of %d: %s is %d.", replicas, config.PolicyMinReplicas, least)
 	}
-	return nil
+	return ""
 }
 
-func (p Policy) checkPartitions(topic string, partitions int) *Refusal {
+func (p Policy) checkPartitions(topic string, partitions int) violation {
 	if most := p.limit(topic, config.PolicyMaxPartitions); most > 0 && partitions > most {
-		return violation("a partition count of %d: %s is %d.", partitions, config.PolicyMaxPartitions, most)
+		return violationf("a partition count of %d: %s is %d.", partitions, config.PolicyMaxPartitions, most)
 	}
-	return nil
+	return ""
 }
 
 // defaultOf returns the value of a setting in a topic that does not set it, once the topic has its replicas.
@@ -97,33 +105,34 @@ func (p Policy) defaultOf(k *config.Key, replicas int) string {
 	return v.Value
 }
 
-func checkRule(rule config.Rule, value string, isSet bool) *Refusal {
+func checkRule(rule config.Rule, value string, isSet bool) violation {
 	switch {
 	case rule.Allows(value):
-		return nil
+		return ""
 	case isSet:
-		return violation("%s=%.200s: %s has the rule %.500s", rule.Key.Name, rule.Key.Canonical(value), config.PolicyConfigs, rule.Text)
+		return violationf("%s=%.200s: %s has the rule %.500s", rule.Key.Name, rule.Key.Canonical(value), config.PolicyConfigs, rule.Text)
 	}
-	return violation("the default %s=%.200s, so set it on the topic: %s has the rule %.500s", rule.Key.Name, value, config.PolicyConfigs, rule.Text)
+	return violationf("the default %s=%.200s, so set it on the topic: %s has the rule %.500s", rule.Key.Name, value, config.PolicyConfigs, rule.Text)
 }
 
 // CheckConfigs refuses records that change a topic's setting to a value which is not allowed. It accepts those of other resources.
-func (p Policy) CheckConfigs(r metadata.Resource, records []metadata.Record) (refusal *Refusal) {
+func (p Policy) CheckConfigs(r metadata.Resource, records []metadata.Record) *Refusal {
 	if r.Type != metadata.ResourceTopic {
 		return nil
 	}
+	var found violation
 	for _, rule := range p.rules(r.Name) {
 		for _, record := range records {
 			if c, ok := record.(*metadata.ConfigRecord); ok && c.Name == rule.Key.Name {
-				refusal = joinViolations(refusal, p.checkChange(rule, p.image.Topic(r.Name), c.Value))
+				found = found.and(p.checkChange(rule, p.image.Topic(r.Name), c.Value))
 			}
 		}
 	}
-	return refusal
+	return found.refusal()
 }
 
 // checkChange judges the new value of a setting; nil: its default.
-func (p Policy) checkChange(rule config.Rule, t *metadata.Topic, value *string) *Refusal {
+func (p Policy) checkChange(rule config.Rule, t *metadata.Topic, value *string) violation {
 	before := p.defaultOf(rule.Key, max(replicationFactor(t), int(t.TargetReplicas)))
 	after := before
 	if stored, ok := p.image.Config(topicResource(t.Name))[rule.Key.Name]; ok {
@@ -133,7 +142,7 @@ func (p Policy) checkChange(rule config.Rule, t *metadata.Topic, value *string) 
 		after = rule.Key.Canonical(*value)
 	}
 	if after == before {
-		return nil
+		return ""
 	}
 	return checkRule(rule, after, value != nil)
 }
@@ -147,7 +156,7 @@ func (p Policy) CheckDeletion(topic string) *Refusal {
 		// Kafka's tools take regular expressions. An operator who writes ledger-.* must not be left without protection.
 		glob := strings.ReplaceAll(pattern, ".*", "*")
 		if matches, _ := path.Match(glob, topic); matches { // * is the only special character that a pattern can have
-			return violation("to delete this topic while %s has %s", config.PolicyProtected, pattern)
+			return violationf("to delete this topic while %s has %s", config.PolicyProtected, pattern).refusal()
 		}
 	}
 	return nil

@@ -45,6 +45,8 @@ func TestThePolicyJudgesANewTopicByItsTargetAndItsDefaults(t *testing.T) {
 		{NewTopic{Name: "n", Partitions: -1, Replicas: -1, Configs: short, Assignment: []ManualPartition{{0, ids(1)}}}, "replication.factor is 3"},
 		{NewTopic{Name: "n", Partitions: 1, Replicas: -1}, "the default retention.ms=604800000"},
 		{NewTopic{Name: "n", Partitions: 1, Replicas: -1, Configs: append(short, Setting{"retention.ms", new("-1")})}, "rule retention.ms=..1d"},
+		{NewTopic{Name: "n", Partitions: 5, Replicas: 1, Configs: []Setting{short[0], {MinInSyncSetting, new("2")}}},
+			"The topic policy refuses a replication factor of 1: " + config.PolicyMinReplicas + " is 3; and a partition count of 5: " + config.PolicyMaxPartitions + " is 4."},
 		{NewTopic{Name: OffsetsTopic, Partitions: 50, Replicas: 1}, ""},
 	} {
 		for level, want := range map[int16]string{5: "", 6: c.want} {

@@ -42,7 +42,7 @@ func Reassign(m *metadata.Image, policy Policy, list []Reassignment, keepFactor 
 			return refuse(wire.ErrInvalidReplicationFactor, "Topic %s must keep %d replicas: its min.insync.replicas is %d, and groups and transactions rely on it.", q.Topic, min(have, minInSync), minInSync)
 		}
 		// With too few brokers, a decommission or a repair has to remove replicas. The topic grows again later.
-		if refusal := policy.checkReplicas(q.Topic, len(q.Replicas)); refusal != nil && len(q.Replicas) < min(have, usableBrokers) {
+		if refusal := policy.checkReplicas(q.Topic, len(q.Replicas)).refusal(); refusal != nil && len(q.Replicas) < min(have, usableBrokers) {
 			refusal.Message += " To remove a broker that no other can replace, first run 'kraftgo node cordon BROKER'"
 			return refusal
 		}

@@ -385,7 +385,7 @@ func CreatePartitions(m *metadata.Image, d TopicRules, q NewPartitions) ([]metad
 	case int(q.Count) < have:
 		return nil, refuse(wire.ErrInvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", q.Name, have, q.Count)
 	}
-	if refusal := d.Policy.checkPartitions(q.Name, int(q.Count)); refusal != nil {
+	if refusal := d.Policy.checkPartitions(q.Name, int(q.Count)).refusal(); refusal != nil {
 		return nil, refusal
 	}
 	more := int(q.Count) - have
