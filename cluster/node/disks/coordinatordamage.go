@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 	"github.com/kraftgo/kraftgo/coordinator/journal"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -136,10 +136,9 @@ func (c *coordinatorDamage) search(place damagedPlace, mayHandOver bool) copies 
 			}
 			return copyMayExist
 		}
-		// All releases name damage only in the text of their refusal.
 		if refusal := (*rpc.Error)(nil); !errors.As(err, &refusal) {
 			found = copyMayExist
-		} else if !strings.Contains(refusal.Text, storage.ErrCorrupt.Error()+": ") {
+		} else if !calls.IsCopyDamaged(refusal) {
 			found = min(found, copiesRefused)
 		}
 	}

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
+	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
@@ -73,6 +75,10 @@ func (c *Client) CopyRecords(ctx context.Context, b *metadata.BrokerInfo, key wi
 		request.Skip = len(batches)
 	}
 }
+
+// IsCopyDamaged reports whether a broker has refused [Client.CopyRecords] because its replica is
+// damaged in that range. All releases say so only in the text of their refusal; see ../FORMAT.md.
+func IsCopyDamaged(refusal *rpc.Error) bool { return strings.Contains(refusal.Text, "corrupt: ") }
 
 // requestCopy sends a copyRequest over the connection for relayed requests, so that heartbeats do
 // not wait for the response.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -90,5 +91,17 @@ func TestABrokerThatCannotCopyRecordsSaysWhy(t *testing.T) {
 	_, err := node.client.CopyRecords(boundedContext(t), b, wire.TopicIDPartition{}, storage.Wanted{UpTo: 1})
 	if err == nil || !strings.Contains(err.Error(), "broker 2") || !strings.Contains(err.Error(), "not open yet") {
 		t.Errorf("got %v, want that the partitions of broker 2 are not open yet", err)
+	}
+}
+
+func TestReleasedRefusalOfADamagedCopy(t *testing.T) {
+	for text, want := range map[string]bool{
+		"read t-0: corrupt: wrong checksum":                       true,
+		fmt.Errorf("%w: as sent now", storage.ErrCorrupt).Error(): true,
+		"corrupt-0: the replica is suspect":                       false,
+	} {
+		if got := IsCopyDamaged(&rpc.Error{Code: -1, Text: text}); got != want {
+			t.Errorf("IsCopyDamaged(%q) = %t, want %t", text, got, want)
+		}
 	}
 }

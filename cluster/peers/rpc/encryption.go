@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"syscall"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
@@ -19,14 +18,27 @@ import (
 // the text.
 const reasonPlain = "the nodes of this cluster encrypt their connections, which needs kraftgo 0.2 or newer"
 
+var errPlain = errors.New(reasonPlain)
+
+// decodeReason returns the reason of a refused handshake as an error.
+func decodeReason(why string) error {
+	if why == reasonPlain {
+		return errPlain
+	}
+	return errors.New(why)
+}
+
 // needsEncryption reports whether err says that the dialled node has refused this one because the
 // connection was plain.
 func needsEncryption(err error) bool {
-	return errors.Is(err, ErrRefused) && strings.Contains(err.Error(), reasonPlain)
+	return errors.Is(err, ErrRefused) && errors.Is(err, errPlain)
 }
 
 // firstByteTLS begins every TLS connection. No [Kind] has this value.
 const firstByteTLS = 22
+
+// alertNoApplicationProtocol is the TLS alert of a node that has none of the dialler's secrets.
+const alertNoApplicationProtocol = 120
 
 // encryptDialled makes the TLS handshake on a connection that this node has dialled. It returns the
 // encrypted connection, and the secret on which both sides have agreed.
@@ -35,7 +47,7 @@ func (o *Options) encryptDialled(ctx context.Context, conn net.Conn) (net.Conn, 
 	if err := c.HandshakeContext(ctx); err != nil {
 		var plain tls.RecordHeaderError
 		switch {
-		case strings.Contains(err.Error(), "no application protocol"):
+		case socket.ReceivedAlert(err, alertNoApplicationProtocol):
 			return nil, nil, fmt.Errorf("%w: the other node has another secret; all nodes need the same --secret-file or KRAFTGO_CLUSTER_SECRET", ErrSecret)
 		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.As(err, &plain):
 			return nil, nil, fmt.Errorf("%w, or one that cannot encrypt: the node at this address has no --secret-file or runs a kraftgo before 0.2, or another program listens there", ErrNotKraftgo)

@@ -183,3 +183,16 @@ func TestManyEncryptedAndPlainStreams(t *testing.T) {
 	}
 	all.Wait()
 }
+
+// Released nodes send these bytes, and dial again with encryption when they get them.
+func TestReleasedRefusalOfAPlainConnection(t *testing.T) {
+	const why = "the nodes of this cluster encrypt their connections, which needs kraftgo 0.2 or newer"
+	for reason, want := range map[string]bool{why: true, "another reason": false} {
+		acceptor, dialler := net.Pipe()
+		refusal := make(chan error, 1)
+		go func() { refusal <- refuse(acceptor, 4, reason) }()
+		if err := readStatus(dialler); needsEncryption(err) != want || errors.Is(<-refusal, errPlain) != want {
+			t.Errorf("got %v; want both sides to take it for a demand to encrypt: %t", err, want)
+		}
+	}
+}

@@ -251,7 +251,7 @@ func readStatus(c net.Conn) error {
 	if err != nil {
 		return fmt.Errorf("%w: could not read its reason: %w", refusal, err)
 	}
-	return fmt.Errorf("%w: it says: %s", refusal, why)
+	return fmt.Errorf("%w: it says: %w", refusal, decodeReason(string(why)))
 }
 
 // acceptHandshake does the acceptor's part of the handshake. It returns the kind of the stream, and
@@ -322,7 +322,7 @@ func refuse(c net.Conn, s status, why string) error {
 	if s == refused {
 		refusal = ErrUnwanted // the other side returns ErrRefused
 	}
-	err := fmt.Errorf("%w: %s", refusal, why)
+	err := fmt.Errorf("%w: %w", refusal, decodeReason(why))
 	if _, writeErr := c.Write(appendSized([]byte{byte(s)}, []byte(why))); writeErr != nil {
 		return errors.Join(err, writeErr)
 	}

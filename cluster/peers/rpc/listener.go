@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -364,7 +363,7 @@ func (s *Listener) handshakeAndServe(c net.Conn, guest *lobby.Guest) {
 		// again with encryption, and an older one logs the reason itself.
 		if isAbandoned(err) {
 			message = "connection closed during the handshake"
-		} else if !strings.Contains(err.Error(), reasonPlain) && s.shouldWarn(peer, err) {
+		} else if !errors.Is(err, errPlain) && s.shouldWarn(peer, err) {
 			level = slog.LevelWarn
 		}
 		s.opts.Log.Log(s.ctx, level, message, "listener", "internal", "peer", c.RemoteAddr(), "broker", peer.Broker, "reason", err)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"syscall"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
@@ -58,6 +57,11 @@ func (c *Conn) handshake() error {
 	return nil
 }
 
+// These are numbers in IANA's registry of TLS alerts: bad_record_mac, and all about certificates.
+const alertBadRecordMAC = 20
+
+var certificateAlerts = []tls.AlertError{42, 43, 44, 45, 46, 48, 111, 113, 114, 116}
+
 // handshakeFault returns why a TLS handshake failed, and what an operator can do about it. The
 // errors of the TLS library do not say whose certificate was refused.
 func handshakeFault(err error) string {
@@ -66,15 +70,11 @@ func handshakeFault(err error) string {
 		return fmt.Sprintf("the client's certificate (%.100s) is refused: %v; ssl.truststore.location has the authorities that this listener trusts",
 			unverified.UnverifiedCertificates[0].Subject, unverified.Err)
 	}
-	// A client reports with an alert why it ends the handshake. The alerts about certificates are
-	// those with the word "certificate" in their text. OpenSSL sends such an alert before it begins
-	// to encrypt, and the TLS library reports it as a damaged record.
+	// A client reports with an alert why it ends the handshake. OpenSSL sends it before it begins
+	// to encrypt, and the TLS library reports that as a damaged record.
 	var alert *net.OpError
-	if errors.As(err, &alert) {
-		text := alert.Err.Error()
-		if alert.Op == "remote error" && strings.Contains(text, "certificate") || alert.Op == "local error" && strings.Contains(text, "bad record MAC") {
-			return "the client refuses the certificate of this listener (" + text + "): it must trust the authority that issued the certificate, and connect by a name that the certificate has"
-		}
+	if errors.As(err, &alert) && (socket.ReceivedAlert(err, certificateAlerts...) || socket.SentAlert(err, alertBadRecordMAC)) {
+		return "the client refuses the certificate of this listener (" + alert.Err.Error() + "): it must trust the authority that issued the certificate, and connect by a name that the certificate has"
 	}
 	return "TLS handshake failed: " + err.Error()
 }
