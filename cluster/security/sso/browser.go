@@ -39,7 +39,7 @@ func (p *Provider) Exchange(ctx context.Context, a Attempt, query url.Values) (T
 	case query.Has("iss") && query.Get("iss") != p.opts.Issuer: // RFC 9207
 		return Tokens{}, fmt.Errorf("the response is from the issuer %.200q, and not from %s", query.Get("iss"), p.opts.Issuer)
 	case query.Has("error"):
-		return Tokens{}, fmt.Errorf("the provider refuses the login: %w", p.describe(errors.New(strings.TrimSpace(query.Get("error")+" "+query.Get("error_description")))))
+		return Tokens{}, fmt.Errorf("the provider refuses the login: %w", p.describeText(query.Get("error"), strings.TrimSpace(query.Get("error")+" "+query.Get("error_description"))))
 	}
 	ctx, e, err := p.discover(ctx)
 	if err != nil {

@@ -49,6 +49,7 @@ func TestADeviceLoginSaysWhyItFails(t *testing.T) {
 		"does not offer the device flow": {Configuration: map[string]any{"device_authorization_endpoint": ""}},
 		"verification_uri":               {Response: map[string]any{"verification_uri": "file:///etc/passwd"}},
 		"not confirmed in time":          {Refusal: "expired_token"},
+		"; the scopes are ":              {Refusal: "invalid_scope"},
 		"access_denied not for [hidden]": {Refusal: "access_denied"},
 	} {
 		t.Run(want, func(t *testing.T) {

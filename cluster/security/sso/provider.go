@@ -192,17 +192,22 @@ func (e *endpoints) scopesFor(wanted []string) []string {
 // describe returns an error of the libraries as one short line. A provider may repeat the secrets of
 // a request in its response, so these are removed.
 func (p *Provider) describe(err error, secrets ...string) error {
-	text := err.Error()
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		text = strings.TrimSpace(fmt.Sprintf("it answers %s %s %s", refusal.Response.Status, refusal.ErrorCode, refusal.ErrorDescription))
+		text := fmt.Sprintf("it answers %s %s %s", refusal.Response.Status, refusal.ErrorCode, refusal.ErrorDescription)
+		return p.describeText(refusal.ErrorCode, strings.TrimSpace(text), secrets...)
 	}
+	return p.describeText("", err.Error(), secrets...)
+}
+
+// describeText is describe for the text of a failure. code is its error code in OAuth, or "".
+func (p *Provider) describeText(code, text string, secrets ...string) error {
 	for _, secret := range append(secrets, p.opts.ClientSecret) {
 		if secret != "" {
 			text = strings.ReplaceAll(text, secret, "[hidden]")
 		}
 	}
 	text = text[:min(len(text), maxErrorBytes)]
-	if strings.Contains(text, "invalid_scope") {
+	if code == "invalid_scope" {
 		text += "; the scopes are " + strings.Join(p.opts.Scopes, ",") + ", from --scopes or console.oidc.scopes"
 	}
 	return errors.New(escape.Line(text))
