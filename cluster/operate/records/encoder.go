@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -89,8 +88,10 @@ func withoutHeader(headers []kgo.RecordHeader, key string) []kgo.RecordHeader {
 
 func (e *Encoding) misfit(part string, err error) error {
 	// The parser counts the lines of one value, which would contradict the line of the input.
-	reason := strings.TrimPrefix(err.Error(), "line 1, ")
-	return fmt.Errorf("the %s does not fit version %d of subject %s: %s", part, e.version.Number, e.version.Subject, reason)
+	if placed, ok := err.(*schema.PlacedError); ok && placed.Line == 1 { // not errors.As: a wrapper's text would be lost
+		err = fmt.Errorf("column %d: %w", placed.Column, placed.Cause)
+	}
+	return fmt.Errorf("the %s does not fit version %d of subject %s: %w", part, e.version.Number, e.version.Subject, err)
 }
 
 var errEmpty = errors.New("it is empty, and so no JSON; a tombstone needs --null-value, or null with --input json")

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
@@ -70,7 +70,7 @@ func (r *Reader) Next() (*kgo.Record, error) {
 		next := ""
 		if r.csv != nil {
 			next = ". Write numbers in CSV like 1234.5; --json-column names a column that is JSON whatever the schema says"
-		} else if strings.HasSuffix(err.Error(), "the text ends") {
+		} else if errors.Is(err, schema.ErrTextEnds) {
 			next = ". Each record is one line; 'jq -c' writes JSON that way"
 		}
 		return nil, fmt.Errorf("line %d: %s%s", r.Line(), escape.Line(err.Error()), next)

@@ -99,9 +99,9 @@ func (p *parser) parseText(text jsontext.Value) (root *node, err error) {
 			return nil, f.at.Errorf(`%s is not a type by itself; write an object as the type: "type": {"type": %[1]s, ...}`, f.at.Brief())
 		}
 		if name := typesOfOtherLanguages[strings.ToLower(f.at.Text())]; name != "" {
-			return nil, f.at.Errorf("Avro has no type %s; write %q, or add a reference to a schema that defines it", f.at.Brief(), name)
+			return nil, f.at.Errorf("Avro has no type %s; write %q, or %s to a schema that defines it", f.at.Brief(), name, schema.AddReference)
 		}
-		return nil, f.at.Errorf("the type %q is not defined; define it, or add a reference to a schema that does", jsontext.Shorten(f.fullName))
+		return nil, f.at.Errorf("the type %q is not defined; define it, or %s to a schema that does", jsontext.Shorten(f.fullName), schema.AddReference)
 	}
 	for _, w := range p.written {
 		if err := p.checkType(w.node, w.at); err != nil {
@@ -370,7 +370,7 @@ func (p *parser) checkName(at jsontext.Value, name string) error {
 	}
 	for i, r := range name {
 		if r != '_' && !unicode.IsLetter(r) && (i == 0 || !unicode.IsDigit(r)) {
-			return at.Errorf("the name %q has %q; use letters, underscores and, after the first character, digits", jsontext.Shorten(name), r)
+			return at.Errorf("%w", &NameError{jsontext.Shorten(name), r})
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package avro
 
 import (
 	"context"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +21,17 @@ func newDefaultEncoder(ctx context.Context) *encoder {
 func (e *encoder) encodeDefault(f *field) bool {
 	e.out = e.out[:0]
 	return f.defaultValue.Exists() && e.value(f.node, f.defaultValue) == nil
+}
+
+// NameError is why a strict parse refuses a part of a name.
+type NameError struct {
+	Name      string // shortened if it is long
+	character rune
+}
+
+// Error implements error.
+func (e *NameError) Error() string {
+	return fmt.Sprintf("the name %q has %q; use letters, underscores and, after the first character, digits", e.Name, e.character)
 }
 
 // validName is the rule of the specification. Java's library, and so a strict parse, allows all letters.

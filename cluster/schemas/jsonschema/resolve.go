@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/schemas/internal/jsontext"
+	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
 
 type draft int
@@ -200,7 +201,7 @@ func (p *parser) resolve(ref jsontext.Value, r *resource) (_ location, fragment 
 			}
 		}
 		if r == nil {
-			return location{}, "", ref.Errorf("%q is not among the references, and nothing is fetched; register it, and add a reference with this name", jsontext.Shorten(address))
+			return location{}, "", ref.Errorf("%q is not among the references, and nothing is fetched; register it, and %s with this name", jsontext.Shorten(address), schema.AddReference)
 		}
 	}
 	if unescaped, err := url.PathUnescape(fragment); err == nil {

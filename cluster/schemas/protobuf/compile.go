@@ -72,22 +72,10 @@ type unit struct {
 // fileImport is an import statement. Its modifier is "", "public " or "weak ".
 type fileImport struct{ modifier, path string }
 
-// placedError is a fault at a place in a text.
-type placedError struct {
-	line, column int
-	cause        error
-}
-
 func errorAt(text string, offset int, cause error) error {
 	before := text[:offset]
-	return &placedError{1 + strings.Count(before, "\n"), 1 + utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]), cause}
+	return &schema.PlacedError{Line: 1 + strings.Count(before, "\n"), Column: 1 + utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]), Cause: cause}
 }
-
-func (e *placedError) Error() string {
-	return fmt.Sprintf("line %d, column %d: %v", e.line, e.column, e.cause)
-}
-
-func (e *placedError) Unwrap() error { return e.cause }
 
 // referenceError is a fault in an imported file.
 type referenceError struct {
@@ -128,7 +116,7 @@ func (c *compiler) load(ctx context.Context, path string) (*unit, error) {
 		text, ok = BuiltinFile(path)
 	}
 	if !ok {
-		return nil, fmt.Errorf("the import %q is not among the references of the schema; register that file, and add a reference with this name", path)
+		return nil, fmt.Errorf("the import %q is not among the references of the schema; register that file, and %s with this name", path, schema.AddReference)
 	}
 	u, err := c.compile(ctx, path, text)
 	if err != nil && !errors.As(err, new(*referenceError)) {
@@ -192,8 +180,8 @@ func (c *compiler) compile(ctx context.Context, path, text string) (*unit, error
 	if errors.As(err, new(*referenceError)) {
 		return nil, err
 	}
-	if placed := new(placedError); errors.As(err, &placed) { // the caller has never seen that text
-		err = placed.cause
+	if placed := new(schema.PlacedError); errors.As(err, &placed) { // the caller has never seen that text
+		err = placed.Cause
 	}
 	return nil, fmt.Errorf("in the base64 descriptor: %w", err)
 }
@@ -257,6 +245,12 @@ func parseSyntax(path, text string) (_ *ast.FileNode, err error) {
 	return parser.Parse(path, strings.NewReader(text), handler)
 }
 
+// isExplicitMapEntry reports whether the compiler objects to the option map_entry, which registries
+// accept. The compiler has no type for this error.
+func isExplicitMapEntry(err reporter.ErrorWithPos) bool {
+	return strings.HasSuffix(err.Unwrap().Error(), "map_entry option should not be set explicitly; use map type instead")
+}
+
 // parseText parses a text, and checks all that needs no imports.
 func parseText(path, text string) (parser.Result, error) {
 	tree, err := parseSyntax(path, text)
@@ -264,7 +258,7 @@ func parseText(path, text string) (parser.Result, error) {
 		return nil, err
 	}
 	parsed, err := parser.ResultFromAST(tree, true, reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
-		if strings.HasSuffix(err.Unwrap().Error(), "map_entry option should not be set explicitly; use map type instead") {
+		if isExplicitMapEntry(err) {
 			return nil
 		}
 		return err

@@ -8,6 +8,8 @@ import (
 
 	"github.com/bufbuild/protocompile/ast"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
 
 // The serializer for Java prints a file of an edition like one of proto2: without a first line, with
@@ -77,8 +79,8 @@ func WithEdition(text string) string {
 func (c *compiler) compileWithEdition(ctx context.Context, path, text string) (*unit, error) {
 	mended := WithEdition(text)
 	u, err := c.compileText(ctx, path, mended)
-	if placed, ok := errors.AsType[*placedError](err); ok && mended != text && !errors.As(err, new(*referenceError)) {
-		placed.line--
+	if placed, ok := errors.AsType[*schema.PlacedError](err); ok && mended != text && !errors.As(err, new(*referenceError)) {
+		placed.Line--
 	}
 	return u, err
 }

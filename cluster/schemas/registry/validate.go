@@ -165,7 +165,6 @@ var (
 	errMissing   = errors.New("the registry must be asked")
 	errUnchecked = errors.New("the registry has not answered")
 	errNotYet    = errors.New("such records are refused after the finalize of the upgrade")
-	errNoID      = errors.New("it does not begin with the id of a schema, as the serializers for a schema registry write it")
 )
 
 func (v *validator) visit(r *batch.Record) bool {
@@ -202,7 +201,7 @@ func (v *validator) check(p *part, r *batch.Record, data []byte) error {
 	}
 	name, rest, ok := cutSchemaID(framed)
 	if !ok {
-		return errNoID
+		return schema.ErrNoID
 	}
 	if p.last == nil || name != p.name {
 		if p.name, p.last = name, v.lookUp(p, name); p.last == nil {

@@ -128,6 +128,7 @@ func testSchemaImport(t *testing.T, sh *commandtest.Shell, source string) {
 	commandtest.WriteIn(t, ".", "old.properties", "schema.registry.url="+source+"\nbasic.auth.user.info=joe:secret\n")
 	sh.Ends(t, 2, "", "schema list --registry "+source, "basic.auth.user.info")
 	sh.Ends(t, 0, "", "schema list --command-config old.properties", "users-value JSON 1 3")
+	sh.Ends(t, 1, "", "schema import --from-config none", "--from-config: open none")
 	sh.Ends(t, 0, "", "schema import --from-config old.properties --dry-run", "would import 5 versions")
 	sh.Ends(t, 0, "", "schema import --from "+source+" --from-config old.properties", "imported 5 versions")
 	if got := sh.Must(t, "", "schema", "list", "--deleted"); got != want {
@@ -164,6 +165,9 @@ func TestSchemasThatClientsMayMisreadAreNamed(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
 	sh.Ends(t, 0, `{"type":"enum","name":"a-b","symbols":["1st","\u00e4"]}`, "schema check -", `the name "a-b"`, "1st", "\u00e4")
+	if _, stderr, _ := sh.Run(`{"type":"enum","name":"a-b","symbols":["A"]}`, "schema", "check", "-"); strings.Count(stderr, "a-b") != 1 {
+		t.Errorf("got %q, want one warning about the name a-b", stderr)
+	}
 	sh.Ends(t, 0, "message A { message N {} map<int32, bool> m = 1; }", "schema register s -")
 	sh.Ends(t, 0, "", "schema ambiguous", "no schema has")
 	sh.Ends(t, 0, "message A { map<int32, bool> m = 1; message N {} }", "schema register s -", "behind a map: A.N")

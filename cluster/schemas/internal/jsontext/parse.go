@@ -79,8 +79,8 @@ type parser struct {
 	allowComments bool
 }
 
-// position returns the line and the column of an offset. Columns count characters.
-func (d *Document) position(offset int) string {
+// errorAt adds the line and the column of an offset to an error.
+func (d *Document) errorAt(offset int, cause error) error {
 	before := d.text[:offset]
 	line := before[bytes.LastIndexByte(before, '\n')+1:]
 	column := 1
@@ -89,19 +89,19 @@ func (d *Document) position(offset int) string {
 			column++
 		}
 	}
-	return fmt.Sprintf("line %d, column %d", 1+bytes.Count(before, []byte{'\n'}), column)
+	return &schema.PlacedError{Line: 1 + bytes.Count(before, []byte{'\n'}), Column: column, Cause: cause}
 }
 
 func (p *parser) unexpected(wanted string) error {
-	found := "the text ends"
+	found := schema.ErrTextEnds
 	if r, size := utf8.DecodeRune(p.text[p.at:]); r == utf8.RuneError && size == 1 {
-		found = fmt.Sprintf("found the byte 0x%02x", p.text[p.at])
+		found = fmt.Errorf("found the byte 0x%02x", p.text[p.at])
 	} else if r == '/' || r == '#' {
-		found = fmt.Sprintf("found %q; JSON has no comments", r)
+		found = fmt.Errorf("found %q; JSON has no comments", r)
 	} else if size > 0 {
-		found = fmt.Sprintf("found %q", r)
+		found = fmt.Errorf("found %q", r)
 	}
-	return fmt.Errorf("%s: not JSON: expected %s, but %s", p.position(p.at), wanted, found)
+	return p.errorAt(p.at, fmt.Errorf("not JSON: expected %s, but %w", wanted, found))
 }
 
 // peek returns the next byte, or 0 at the end.
@@ -183,7 +183,7 @@ func (p *parser) value(depth int) (err error) {
 
 func (p *parser) contents(opening byte, depth int) error {
 	if depth > schema.MaxDepth {
-		return fmt.Errorf("%s: brackets are nested more than %d deep: %w", p.position(p.at), schema.MaxDepth, schema.ErrTooLarge)
+		return p.errorAt(p.at, fmt.Errorf("brackets are nested more than %d deep: %w", schema.MaxDepth, schema.ErrTooLarge))
 	}
 	closing := opening + ']' - '['
 	p.at++

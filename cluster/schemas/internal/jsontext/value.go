@@ -64,7 +64,7 @@ func (v Value) Raw() []byte {
 
 // Errorf returns an error that begins with the line and column of v.
 func (v Value) Errorf(format string, args ...any) error {
-	return fmt.Errorf("%s: %w", v.document.position(int(v.document.tokens[v.index].start)), fmt.Errorf(format, args...))
+	return v.document.errorAt(int(v.document.tokens[v.index].start), fmt.Errorf(format, args...))
 }
 
 // Brief describes v for a message: a short value by its text, others by their kind.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os/signal"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -304,7 +303,7 @@ func (p *produceRun) refusal(failure error) error {
 				p.topic, mirror, escape.Argument(mirror))
 		}
 		if reason := p.refusals.explain(failure); reason != nil {
-			if p.reader.Encoder == nil && strings.Contains(reason.Error(), "does not begin with the id of a schema") {
+			if p.reader.Encoder == nil && p.refusals.lacksSchemaID() {
 				return exit.Refuse("produce to %s: %w; --encode and --encode-key do that for JSON", p.topic, reason)
 			}
 			return exit.Refuse("produce to %s: %w", p.topic, reason)

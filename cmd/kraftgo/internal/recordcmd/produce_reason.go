@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
@@ -81,10 +82,21 @@ func (w *refusalWatcher) noteFailure(r *kgo.Record, err error, format string, ar
 func (w *refusalWatcher) explain(failure error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !errors.Is(failure, kerr.InvalidRecord) || w.message == "" || strings.Contains(w.message, "Compacted topic cannot accept") {
+	if !errors.Is(failure, kerr.InvalidRecord) || w.message == "" || lacksKey(w.message) {
 		return nil
 	}
 	return exit.Reworded(failure, kerr.InvalidRecord.Message+": "+escape.Line(strings.TrimSuffix(w.message, ".")))
+}
+
+// lacksKey reports whether a broker's message says that a compacted topic has refused a record
+// without a key. The words are Apache Kafka's, whose error code has other causes too; see FORMAT.md.
+func lacksKey(message string) bool { return strings.Contains(message, "Compacted topic cannot accept") }
+
+// lacksSchemaID reports whether the broker has refused a record that was not encoded for a registry.
+func (w *refusalWatcher) lacksSchemaID() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return schema.LacksID(w.message)
 }
 
 // withCulprit adds to an error which record the broker's reason is about, if that is known by now.

@@ -1,6 +1,7 @@
 package schemacmd
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+	"github.com/kraftgo/kraftgo/cluster/schemas/avro"
 	"github.com/kraftgo/kraftgo/cluster/schemas/compatibility"
 	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
@@ -24,7 +26,7 @@ func withSchemaAdvice(c *cli.Context, s subjects.Schema, reason string) string {
 	if guess, _ := subjects.FromFile("", []byte(s.Text), ""); c.IsSet("type") && guess.Type != "" && guess.Type != s.Type {
 		return fmt.Sprintf("%s (the text looks like --type %s)", reason, strings.ToLower(guess.Type))
 	}
-	if strings.Contains(reason, "add a reference") {
+	if schema.LacksReference(reason) {
 		return reason + " (--reference NAME=SUBJECT)"
 	}
 	return reason
@@ -55,7 +57,9 @@ func warnOfFaults(c *cli.Context, source schema.Source, file string) {
 		source.IsStrict = true
 		if _, err := compatibility.Parse(c.Context, source); err != nil {
 			warn(err.Error() + consequence)
-			names = slices.DeleteFunc(names, func(name string) bool { return strings.Contains(err.Error(), fmt.Sprintf("the name %q", name)) })
+			if named, ok := errors.AsType[*avro.NameError](err); ok {
+				names = slices.DeleteFunc(names, func(name string) bool { return name == named.Name })
+			}
 		}
 		if len(names) > 0 {
 			warn("Avro allows only A-Z, a-z, _ and, after the first character, 0-9 in names, and the schema has " + operate.FormatNames(names) + consequence)
