@@ -83,7 +83,7 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 		} else if row[lag].number > 0 {
 			lagging = append(lagging, g.Group.Group)
 		}
-		if row[lag].Text == "0" {
+		if row[lag].number == 0 && !row[lag].isPartial {
 			row[behind] = age(0)
 		}
 		if strings.EqualFold(g.State, "empty") {

@@ -140,7 +140,7 @@ func (v *visit) recordQuery() (q recordQuery, err error) {
 		pattern, err := records.ParsePattern(name, text, name == "value")
 		switch {
 		case err != nil:
-			return q, errors.New(strings.TrimPrefix(err.Error(), "--"))
+			return q, err
 		case name == "key":
 			q.filter.Key = pattern
 		case name == "value":

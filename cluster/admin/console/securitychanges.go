@@ -48,7 +48,7 @@ func (v *visit) passwordChange(user string, form url.Values, credentials []opera
 	password := form.Get("password")
 	err := cmp.Or(v.checkEncrypted(), syntax.CheckPassword(user, password))
 	if err != nil {
-		return nil, errors.New(strings.TrimSuffix(err.Error(), ". --generate makes a good one"))
+		return nil, err
 	}
 	if password != form.Get("again") {
 		return nil, errors.New("the two passwords differ")
@@ -177,10 +177,10 @@ func planGrant(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	if get("who") == "" {
 		return nil, errors.New("for which user? Give its name, or * for all")
 	}
-	words := syntax.ACLWords{Words: append([]string{get("who"), get("what")}, resourceWordsOf(get("type"), get("name"))...), Deny: get("deny") != "", Host: get("client"), Group: get("group")}
+	words := syntax.ACLWords{Words: append([]string{get("who"), get("what")}, resourceWordsOf(get("type"), get("name"))...), Deny: get("deny") != "", Host: get("client"), Group: get("group"), IsForm: true}
 	list, err := words.ACLs()
-	if err != nil { // it names flags
-		return nil, errors.New(strings.NewReplacer("--group NAME, or --group '*'", "its name, or *", "--group", "a group", "--host", "the client's IP").Replace(err.Error()))
+	if err != nil {
+		return nil, err
 	}
 	t := newTable("", "Rule")
 	for _, a := range list {

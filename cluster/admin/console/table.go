@@ -43,6 +43,7 @@ type cell struct {
 	Links     []link // only in the last column
 	IsTime    bool   // Text is from formatTime, and the script may show it in another zone
 	number    float64
+	isPartial bool // number is a sum that lacks some of its parts
 	// These are set if Text is shortened. Filters search in searched, and sorting compares sorted.
 	searched, sorted string
 }
@@ -219,6 +220,7 @@ func partialSum(sum cell, known, all int) cell {
 	}
 	if known < all {
 		sum.Text = "at least " + sum.Text
+		sum.isPartial = true
 	}
 	return sum
 }

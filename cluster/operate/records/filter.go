@@ -36,14 +36,15 @@ type Pattern struct {
 	expression  *regexp.Regexp // nil: the field text is the pattern
 }
 
-// ParsePattern reads a pattern: a text, or a regular expression between slashes.
-func ParsePattern(flag, s string, isSubstring bool) (*Pattern, error) {
+// ParsePattern reads a pattern: a text, or a regular expression between slashes. Errors begin with
+// name, which is that of a flag or of a form's field.
+func ParsePattern(name, s string, isSubstring bool) (*Pattern, error) {
 	if len(s) < 2 || s[0] != '/' || s[len(s)-1] != '/' {
 		return &Pattern{text: []byte(s), isSubstring: isSubstring}, nil
 	}
 	e, err := regexp.Compile(s[1 : len(s)-1])
 	if err != nil {
-		return nil, fmt.Errorf("--%s %s: %w", flag, s, err)
+		return nil, fmt.Errorf("%s %s: %w", name, s, err)
 	}
 	return &Pattern{expression: e}, nil
 }

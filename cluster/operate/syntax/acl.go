@@ -114,6 +114,7 @@ type ACLWords struct {
 	Words                 []string
 	Deny, Create, Literal bool
 	Host, Group           string
+	IsForm                bool // the words are from the console, so errors name its fields instead of flags
 }
 
 // ACLs returns the ACLs that the arguments and flags stand for.
@@ -126,15 +127,19 @@ func (w ACLWords) ACLs() ([]operate.ACL, error) {
 	for i := range what {
 		what[i] = strings.TrimSpace(what[i])
 	}
+	host, group, groupAdvice := "--host", "--group", "--group NAME, or --group '*'"
+	if w.IsForm {
+		host, group, groupAdvice = "the client's IP", "a group", "its name, or *"
+	}
 	switch {
 	case w.Create && !slices.Contains(what, produceWord):
 		return nil, errors.New("--create goes with produce; otherwise name the operation create")
 	case w.Group != "" && !slices.Contains(what, consumeWord):
-		return nil, errors.New("--group goes with consume; rules for a group alone end with: group NAME")
+		return nil, errors.New(group + " goes with consume; rules for a group alone end with: group NAME")
 	}
 	template := operate.ACL{Principal: PrincipalOf(w.Words[0]), Deny: w.Deny, Host: operate.AnyHost}
 	if w.Host != "" && w.Host != operate.AnyHost {
-		if template.Host, err = ParseHost(w.Host, true); err != nil {
+		if template.Host, err = ParseHost(host, w.Host, true); err != nil {
 			return nil, err
 		}
 	}
@@ -163,7 +168,7 @@ func (w ACLWords) ACLs() ([]operate.ACL, error) {
 			}
 		case consumeWord:
 			if w.Group == "" {
-				return nil, errors.New("consume as which group? Give --group NAME, or --group '*' for every one")
+				return nil, fmt.Errorf("consume as which group? Give %s for every one", groupAdvice)
 			}
 			add(resource, auth.Read, auth.Describe)
 			add(auth.Resource{Type: auth.Group, Name: w.Group}, auth.Read)
@@ -183,8 +188,8 @@ func (w ACLWords) ACLs() ([]operate.ACL, error) {
 }
 
 // ParseHost returns an address in the form in which brokers compare it. If mayBeNetwork is true,
-// the text may also be a network, which is returned unchanged.
-func ParseHost(text string, mayBeNetwork bool) (string, error) {
+// the text may also be a network, which is returned unchanged. Errors begin with name.
+func ParseHost(name, text string, mayBeNetwork bool) (string, error) {
 	if address, err := netip.ParseAddr(text); err == nil {
 		return address.String(), nil
 	}
@@ -192,7 +197,7 @@ func ParseHost(text string, mayBeNetwork bool) (string, error) {
 		return text, nil
 	}
 	if mayBeNetwork {
-		return "", fmt.Errorf("--host %s: want an IP address or a network such as 10.0.0.0/8; brokers know no names of hosts", text)
+		return "", fmt.Errorf("%s %s: want an IP address or a network such as 10.0.0.0/8; brokers know no names of hosts", name, text)
 	}
-	return "", fmt.Errorf("--host %s: want an IP address", text)
+	return "", fmt.Errorf("%s %s: want an IP address", name, text)
 }

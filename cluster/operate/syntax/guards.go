@@ -70,7 +70,7 @@ func ParseAccessQuestion(words []string, host string, groups ...string) (q Acces
 		q.Caller.Groups = auth.NewGroups(names...)
 	}
 	if host != "" {
-		q.Caller.Host, err = ParseHost(host, false)
+		q.Caller.Host, err = ParseHost("--host", host, false)
 	}
 	return q, err
 }

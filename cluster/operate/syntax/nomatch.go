@@ -42,7 +42,7 @@ func ACLWarnings(settings operate.ACLSettings, list ...operate.ACL) (warnings []
 
 // HasValidHost reports whether the host of an ACL is an address, a network or the wildcard.
 func HasValidHost(a operate.ACL) bool {
-	_, err := ParseHost(a.Host, true)
+	_, err := ParseHost("--host", a.Host, true)
 	return err == nil || a.Host == operate.AnyHost
 }
 

@@ -19,6 +19,9 @@ const (
 // them. Programs that guess passwords try them first.
 var commonPasswords = []string{"password", "passwort", "passw0rd", "admin", "administrator", "kafka", "kraftgo", "secret", "changeme", "letmein", "welcome", "qwerty", "qwertyui", "qwertyuiop"}
 
+// ErrWeakPassword is wrapped by the error for a password that is easy to guess.
+var ErrWeakPassword = errors.New("the password is too weak")
+
 // CheckPassword returns an error that says why a password is too weak for a user, or nil if it is
 // good enough.
 func CheckPassword(user, password string) error {
@@ -49,5 +52,5 @@ func CheckPassword(user, password string) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("the password is too weak: %s. --generate makes a good one", why)
+	return fmt.Errorf("%w: %s", ErrWeakPassword, why)
 }

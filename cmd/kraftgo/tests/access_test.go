@@ -35,6 +35,7 @@ func TestUserCommands(t *testing.T) {
 	if _, stderr, code := sh.Run(good, "user", "add", "alice"); code != 2 || !strings.Contains(stderr, "'kraftgo user passwd alice'") {
 		t.Errorf("add a user that exists: exit %d, want 2 and a hint at 'user passwd'; got %s", code, stderr)
 	}
+	sh.Ends(t, 1, "password1", "user add bob", "the password is too weak: it is among the first that are guessed. --generate makes a good one")
 	if _, stderr, code := sh.Run(good, "user", "passwd", "bob"); code != 2 || !strings.Contains(stderr, "user bob does not exist") {
 		t.Errorf("change the password of a user that does not exist: exit %d, want 2; got %s", code, stderr)
 	}

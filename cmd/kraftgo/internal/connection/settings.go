@@ -70,15 +70,32 @@ func NewSettings(c *cli.Context, list string, isListSet bool, name string) (Sett
 
 // SettingsOf is NewSettings for a caller that has read the properties of the file.
 func SettingsOf(c *cli.Context, list string, isListSet bool, name string, properties map[string]string) (Settings, error) {
+	return settingsOf(c, flagNames{"--bootstrap-server", "--command-config"}, list, isListSet, name, properties)
+}
+
+// TargetSettings returns the settings for the cluster of --to-server and --to-command-config.
+func TargetSettings(c *cli.Context) (Settings, error) {
+	flags, name := flagNames{"--to-server", "--to-command-config"}, c.String("to-command-config")
+	properties, err := props.ReadOf(c, flags.file, name)
+	if err != nil {
+		return Settings{}, err
+	}
+	return settingsOf(c, flags, c.String("to-server"), true, name, properties)
+}
+
+// flagNames are the flags that the errors about a cluster's settings name.
+type flagNames struct{ servers, file string }
+
+func settingsOf(c *cli.Context, flags flagNames, list string, isListSet bool, name string, properties map[string]string) (Settings, error) {
 	noteUser(c, properties)
 	options, err := props.ClientOptions(properties, c.App.ErrWriter)
 	if err != nil {
-		return Settings{}, fmt.Errorf("--command-config %s: %w", name, err)
+		return Settings{}, fmt.Errorf("%s %s: %w", flags.file, name, err)
 	}
 	if inFile := properties["bootstrap.servers"]; inFile != "" && !isListSet {
 		list = inFile
 	}
-	servers, err := ServerList(list)
+	servers, err := ServerListOf(flags.servers, list)
 	if err != nil {
 		return Settings{}, err
 	}

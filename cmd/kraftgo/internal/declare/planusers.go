@@ -154,8 +154,7 @@ func (p *planner) planPassword(u user, stored storedUser, g *guard) (isCompared 
 
 func (p *planner) planCredentials(u user, stored storedUser, mechanisms []string) {
 	if err := syntax.CheckPassword(u.name, u.password); err != nil {
-		why, _, _ := strings.Cut(err.Error(), ". --generate") // a flag of other commands
-		p.refuse(u.passwordAt, "user %s: %s", u.name, why)
+		p.refuse(u.passwordAt, "user %s: %v", u.name, err)
 		return
 	}
 	c := &Change{Action: actionCreate, Kind: "user", Name: u.name, at: u.at, step: createUsers, password: u.password}

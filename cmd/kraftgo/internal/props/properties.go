@@ -97,16 +97,21 @@ func readPreparedFile(c *cli.Context, name string, prepare func([]byte) []byte) 
 // Read returns the properties in the file of --command-config, as commands use them. If
 // name is empty, it returns none.
 func Read(c *cli.Context, name string) (map[string]string, error) {
+	return ReadOf(c, "--command-config", name)
+}
+
+// ReadOf is Read for the file of another flag, which its errors name.
+func ReadOf(c *cli.Context, flag, name string) (map[string]string, error) {
 	if name == "" {
 		return nil, nil
 	}
 	written, err := ReadClientFile(c, name)
 	if err != nil {
-		return nil, fmt.Errorf("--command-config: %w", err)
+		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	properties, err := Resolve(c, written)
 	if err != nil {
-		return nil, fmt.Errorf("--command-config %s: %w", name, err)
+		return nil, fmt.Errorf("%s %s: %w", flag, name, err)
 	}
 	return properties, nil
 }

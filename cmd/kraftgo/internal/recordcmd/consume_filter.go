@@ -19,12 +19,12 @@ import (
 // readFilter returns the filter that the flags describe.
 func readFilter(c *cli.Context) (f records.Filter, err error) {
 	if c.IsSet("key") {
-		if f.Key, err = records.ParsePattern("key", c.String("key"), false); err != nil {
+		if f.Key, err = records.ParsePattern("--key", c.String("key"), false); err != nil {
 			return f, err
 		}
 	}
 	if c.IsSet("value") {
-		if f.Value, err = records.ParsePattern("value", c.String("value"), true); err != nil {
+		if f.Value, err = records.ParsePattern("--value", c.String("value"), true); err != nil {
 			return f, err
 		}
 	}
@@ -33,7 +33,7 @@ func readFilter(c *cli.Context) (f records.Filter, err error) {
 	}
 	pairs, err := cmdline.ReadPairs(c, "header")
 	for _, h := range pairs {
-		value, patternErr := records.ParsePattern("header", h.Value, false)
+		value, patternErr := records.ParsePattern("--header", h.Value, false)
 		err = errors.Join(err, patternErr)
 		f.Headers = append(f.Headers, records.HeaderPattern{Name: h.Key, Value: value})
 	}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -87,7 +86,7 @@ func topicCopy(c *cli.Context) error {
 	}
 	target, err := connection.ClientSettings(c)
 	if err == nil && c.IsSet("to-server") {
-		target, err = targetSettings(c)
+		target, err = connection.TargetSettings(c)
 	} else if c.IsSet("to-command-config") {
 		err = errors.New("--to-command-config needs --to-server")
 	}
@@ -107,20 +106,6 @@ func topicCopy(c *cli.Context) error {
 	}
 	run.wantsAll = run.group == "" // a second run would copy the same records again
 	return run.do(c)
-}
-
-// targetSettings returns the settings for the cluster that --to-server names. Its errors name
-// --to-server and --to-command-config, and not the flags for the cluster of SOURCE.
-func targetSettings(c *cli.Context) (connection.Settings, error) {
-	out, err := connection.NewSettings(c, c.String("to-server"), true, c.String("to-command-config"))
-	if err != nil {
-		for usual, own := range map[string]string{"--bootstrap-server": "--to-server", "--command-config": "--to-command-config"} {
-			if rest, ok := strings.CutPrefix(err.Error(), usual); ok {
-				return out, errors.New(own + rest)
-			}
-		}
-	}
-	return out, err
 }
 
 // copySink produces records to another topic.

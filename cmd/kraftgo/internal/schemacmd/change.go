@@ -285,9 +285,9 @@ func schemaImport(c *cli.Context) error {
 	if c.Args().Present() {
 		return fmt.Errorf("%q is left over. Usage: %s", c.Args().First(), c.Command.UsageText)
 	}
-	properties, err := props.Read(c, c.String("from-config"))
+	properties, err := props.ReadOf(c, "--from-config", c.String("from-config"))
 	if err != nil {
-		return exit.Reworded(err, strings.Replace(err.Error(), "--command-config", "--from-config", 1))
+		return err
 	}
 	urls := cmp.Or(c.String("from"), properties["schema.registry.url"])
 	if urls == "" {

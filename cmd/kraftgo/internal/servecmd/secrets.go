@@ -70,8 +70,7 @@ func readAdminPassword(settings map[string]string) (string, error) {
 		return "", nil
 	}
 	if err := syntax.CheckPassword("admin", password); err != nil {
-		reason, _, _ := strings.Cut(err.Error(), ". --generate") // a node has no such flag
-		return "", fmt.Errorf("%s: %s; make one with: head -c 24 /dev/urandom | base64", setting, reason)
+		return "", fmt.Errorf("%s: %w; make one with: head -c 24 /dev/urandom | base64", setting, err)
 	}
 	return password, nil
 }

@@ -41,7 +41,16 @@ func ReadPassword(c *cli.Context, user string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return password, syntax.CheckPassword(user, password)
+	return password, checkPassword(user, password)
+}
+
+// checkPassword is [syntax.CheckPassword] for the commands that have the flag --generate.
+func checkPassword(user, password string) error {
+	err := syntax.CheckPassword(user, password)
+	if errors.Is(err, syntax.ErrWeakPassword) {
+		return fmt.Errorf("%w. --generate makes a good one", err)
+	}
+	return err
 }
 
 // ReadPasswordLine reads a password that may end with a line break and begin with a byte-order
@@ -95,7 +104,7 @@ func askPassword(terminal *os.File, prompt io.Writer, user string) (string, erro
 	}
 	first, err := ask("New password of user " + user + ": ")
 	if err == nil {
-		err = syntax.CheckPassword(user, first)
+		err = checkPassword(user, first)
 	}
 	if err != nil {
 		return "", err
