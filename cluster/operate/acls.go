@@ -237,8 +237,9 @@ func wrapACLCode(doing string, right auth.Operation, code int16, message *string
 // command that grants it.
 func wrapWithRight(doing string, right auth.Operation, err error, message string) error {
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		err = kerr.ClusterAuthorizationFailed
+		code := kerr.ClusterAuthorizationFailed
 		message = fmt.Sprintf("this needs the operation %[1]s on the cluster. A super user allows it with 'kraftgo acl grant USER %[1]s cluster'", CommandWord(right))
+		return WrapError(doing, &AdvisedError{&codeWithText{code, code.Message + ": " + message}})
 	}
 	return WrapAnswer(doing, err, message)
 }

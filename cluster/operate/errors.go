@@ -53,6 +53,16 @@ func (e *BrokerInUseError) Error() string {
 		e.Broker, plural.Count(e.Replicas, "replica"), e.Broker, plural.Pick(e.Replicas, "it", "them"), e.Broker, plural.Pick(e.Replicas, "it", "them"))
 }
 
+// AdvisedError is the reason of an [Error] for a missing permission, if its text already has the
+// 'kraftgo acl grant' command that gives the permission.
+type AdvisedError struct{ Err error }
+
+// Error implements error.
+func (e *AdvisedError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err, which is or wraps the broker's error code.
+func (e *AdvisedError) Unwrap() error { return e.Err }
+
 // refuse makes an Error, which its caller returns to refuse something. Its arguments are those of
 // fmt.Errorf.
 func refuse(format string, args ...any) error { return &Error{fmt.Errorf(format, args...)} }

@@ -80,6 +80,6 @@ func (c *Client) checkNothingHidden(ctx context.Context, brokers []*Broker, id i
 	if len(hidden) == 0 {
 		return err
 	}
-	return refuse("broker %d may hold replicas that this user cannot see: %w", id, &codeWithText{kerr.TopicAuthorizationFailed,
-		`it may not describe all topics. A super user allows it with 'kraftgo acl grant USER describe topic "*"'`})
+	return refuse("broker %d may hold replicas that this user cannot see: %w", id, &AdvisedError{&codeWithText{kerr.TopicAuthorizationFailed,
+		`it may not describe all topics. A super user allows it with 'kraftgo acl grant USER describe topic "*"'`}})
 }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -140,7 +141,7 @@ func (g *growingNode) printRow(work string, size int, took float64, waited strin
 // took.
 func (g *growingNode) runBesideClient(do func() error) (longest float64, err error) {
 	const topic = "beside"
-	if _, err := g.admin.CreateTopic(context.Background(), 1, 1, nil, topic); err != nil && !strings.Contains(err.Error(), "exists") {
+	if _, err := g.admin.CreateTopic(context.Background(), 1, 1, nil, topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return 0, err
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(g.node.addr), kgo.DefaultProduceTopic(topic))

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"net/http/httptest"
+
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/security/sso/ssotest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -80,6 +82,16 @@ func TestLoginByTheDeviceFlow(t *testing.T) {
 	if left, _ := filepath.Glob(string(file) + "*"); len(left) > 0 || len(files) == 0 {
 		t.Errorf("of the files %q, the removed profile leaves %q; want none", files, left)
 	}
+}
+
+func TestALoginSaysThatTheClustersCertificateIsNotTrusted(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	provider := ssotest.Start(t)
+	untrusted := httptest.NewTLSServer(http.NotFoundHandler())
+	defer untrusted.Close()
+	sh.Must(t, "", "profile", "set", "prod", "-b", untrusted.Listener.Addr().String())
+	sh.Ends(t, 2, "", "login prod --client-id commands --issuer "+provider.URL, "x509:", "the cluster's truststore")
 }
 
 // logInThroughBrowser runs 'kraftgo login prod', and opens the page that it prints.

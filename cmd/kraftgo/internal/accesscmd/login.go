@@ -2,6 +2,7 @@ package accesscmd
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -199,7 +200,7 @@ func logIn(c *cli.Context) error {
 	if err := p.store.Write(p.name, properties); err != nil {
 		return err
 	}
-	if err := checkLoginAtCluster(c, p); err != nil && strings.Contains(err.Error(), "x509:") {
+	if err := checkLoginAtCluster(c, p); errors.As(err, new(*tls.CertificateVerificationError)) {
 		return exit.Refuse("the provider has logged you in, but %w. Set the profile from a file with security.protocol=SSL and the cluster's truststore, and log in again", err)
 	} else if err != nil {
 		return exit.Refuse("the provider has logged you in, but %w. A broker's log says why it refuses a token", err)

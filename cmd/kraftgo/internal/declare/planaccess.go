@@ -46,8 +46,8 @@ func (p *planner) planAccess(ctx context.Context) error {
 	// Brokers cannot validate these changes without making them, so the right is checked here.
 	// Brokers before Kafka 2.8 lack the request.
 	if isRestricted, err := timed(ctx, p.cluster.IsRestricted); err == nil && isRestricted {
-		p.refuseFor(p.plan.Changes[before].at, operate.WrapAnswer("change users and ACLs", kerr.ClusterAuthorizationFailed,
-			"this needs the operation alter on the cluster. A super user allows it with 'kraftgo acl grant USER alter cluster'"))
+		p.refuseFor(p.plan.Changes[before].at, &operate.AdvisedError{Err: operate.WrapAnswer("change users and ACLs", kerr.ClusterAuthorizationFailed,
+			"this needs the operation alter on the cluster. A super user allows it with 'kraftgo acl grant USER alter cluster'")})
 	}
 	return nil
 }

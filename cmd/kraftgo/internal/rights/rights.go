@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -146,7 +147,7 @@ func ExplainMissing(list []*cli.Command, prefix string) {
 				return err
 			}
 			names := grantNamesOf(c, prefix+command.Name)
-			if strings.Contains(err.Error(), "kraftgo acl grant") {
+			if errors.As(err, new(*operate.AdvisedError)) {
 				return exit.Reworded(err, names.NameUser(err.Error()))
 			}
 			var grants []string
