@@ -217,11 +217,18 @@ func explainRecordError(line []byte, err error) error {
 	case errors.As(err, &kind):
 		return fmt.Errorf("%s is a %s, and is to be %s", cmp.Or(kind.Field, "the line"), kind.Value, JSONKinds[kind.Type.Kind()])
 	}
-	why := strings.TrimPrefix(err.Error(), "json: ")
-	if strings.HasPrefix(why, "unknown field") {
+	why, isUnknownField := JSONReason(err)
+	if isUnknownField {
 		why += "; put your own data into value or headers. 'kraftgo produce --help' has the fields of a record"
 	}
 	return errors.New(why)
+}
+
+// JSONReason returns the text of an error of encoding/json without the package's name. The package
+// has no type for the error about an unknown field.
+func JSONReason(err error) (why string, isUnknownField bool) {
+	why = strings.TrimPrefix(err.Error(), "json: ")
+	return why, strings.HasPrefix(why, "unknown field")
 }
 
 // JSONKinds are the names that JSON has for the types of Go.

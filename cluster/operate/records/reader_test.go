@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -188,5 +189,16 @@ func TestNoInputIsMisread(t *testing.T) {
 		if strings.Contains(text, "Go ") || strings.Contains(text, "main.") {
 			t.Errorf("%s: got %s, want a text without the names of Go types", c.name, text)
 		}
+	}
+}
+
+// This test fails if encoding/json changes the words that JSONReason looks for.
+func TestAnUnknownFieldGetsAdvice(t *testing.T) {
+	const line = `{"price": 1}`
+	decoder := json.NewDecoder(strings.NewReader(line))
+	decoder.DisallowUnknownFields()
+	const want = `unknown field "price"; put your own data into value or headers`
+	if err := explainRecordError([]byte(line), decoder.Decode(&struct{}{})); !strings.HasPrefix(err.Error(), want) {
+		t.Errorf("got %q, want it to begin with %q", err, want)
 	}
 }

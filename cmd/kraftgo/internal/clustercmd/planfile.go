@@ -187,5 +187,6 @@ func explainPlanError(text []byte, err error) error {
 		}
 		return fmt.Errorf("line %d: %w%s", line, err, hint)
 	}
-	return errors.New(strings.TrimPrefix(err.Error(), "json: "))
+	why, _ := records.JSONReason(err)
+	return errors.New(why)
 }

@@ -112,18 +112,25 @@ func (c *Change) problem(err error) Problem {
 	if errors.Is(err, kerr.InvalidReplicationFactor) && c.topic != nil && c.topic.replicas.n > 0 {
 		out.Place = c.topic.replicas.at
 	}
-	// The longest name wins, since retention.ms is a part of local.retention.ms.
-	var named setting
-	for _, s := range c.settings {
-		if strings.Contains(err.Error(), s.name) && len(s.name) > len(named.name) {
-			named = s
-		}
-	}
+	named, hasSuggestion := settingIn(out.Text, c.settings)
 	if named.name == "" {
 		return out
 	}
-	if out.Place = named.at; config.Lookup(scopeOf(c), named.name) == nil && !strings.Contains(strings.ToLower(out.Text), "did you mean") {
+	out.Place = named.at
+	if config.Lookup(scopeOf(c), named.name) == nil && !hasSuggestion {
 		out.Text = strings.TrimSuffix(out.Text, ".") + suggestion(scopeOf(c), named.name)
 	}
 	return out
+}
+
+// settingIn returns the setting that a broker's refusal is about, if any, and whether the refusal
+// suggests another name. Kafka's responses have no field for either.
+func settingIn(refusal string, settings []setting) (named setting, hasSuggestion bool) {
+	// The longest name wins, since retention.ms is a part of local.retention.ms.
+	for _, s := range settings {
+		if strings.Contains(refusal, s.name) && len(s.name) > len(named.name) {
+			named = s
+		}
+	}
+	return named, strings.Contains(strings.ToLower(refusal), "did you mean")
 }

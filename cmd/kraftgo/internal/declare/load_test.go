@@ -54,6 +54,7 @@ func TestMistakesAreReportedWithTheirLines(t *testing.T) {
 		"```yaml\ntopics: []\n```":                       ":1: this line belongs to Markdown",
 		"topics:\n- name:\u00a0a\n  partitions: 1":       ":2: this line has a no-break space",
 		"users:\n- name: a\u00a0":                        ":2: name: \"a\\u00a0\" has an invisible character",
+		"topics: []\nusers: []\nacls: @":                 ":3: not valid YAML: found character",
 		"topic: []":                                      `:1: the file has no key "topic"; did you mean topics?`,
 		"topics:\n  a: {}":                               ":1: topics: want a list",
 		"topics:\n- a":                                   ":2: a topic: want lines of the form KEY: VALUE",

@@ -88,8 +88,7 @@ var (
 )
 
 func (p *parser) failSyntax(err error, lines [][]byte) {
-	parts := syntaxError.FindStringSubmatch(err.Error())
-	line, _ := strconv.Atoi(parts[1]) // 0 if the error has none
+	line, why := parseSyntaxError(err)
 	// The library may name the line before or after the mistake, and names none for the first.
 	for i := max(line-2, 0); i < min(line+1, len(lines)); i++ {
 		for _, hint := range syntaxHints {
@@ -99,7 +98,15 @@ func (p *parser) failSyntax(err error, lines [][]byte) {
 			}
 		}
 	}
-	p.fail(Place{p.file, line}, "not valid YAML: %s", parts[2])
+	p.fail(Place{p.file, line}, "not valid YAML: %s", why)
+}
+
+// parseSyntaxError splits an error of the YAML library, which has no type for it. line is 0 if the
+// error names none.
+func parseSyntaxError(err error) (line int, why string) {
+	parts := syntaxError.FindStringSubmatch(err.Error())
+	line, _ = strconv.Atoi(parts[1])
+	return line, parts[2]
 }
 
 func resolved(n *yaml.Node) *yaml.Node {

@@ -112,6 +112,18 @@ var (
 	wrongValue  = regexp.MustCompile(`(?s)^invalid (?:boolean )?value "(.*)" for (?:flag )?-(\S+): (?:parse error|strconv\..*)$`)
 )
 
+// parseFlagError decodes the errors of package flag about a wrong value and about an unknown flag,
+// which have no types. name is "" for other errors.
+func parseFlagError(err error) (name, value string, isWrongValue bool) {
+	if wrong := wrongValue.FindStringSubmatch(err.Error()); wrong != nil {
+		return wrong[2], wrong[1], true
+	}
+	if unknown := unknownFlag.FindStringSubmatch(err.Error()); unknown != nil {
+		return unknown[1], "", false
+	}
+	return "", "", false
+}
+
 // usageError returns an error that replaces the flag library's error err about a wrong flag. It
 // names the flag that was probably meant. The parameter command is nil for flags before the first
 // command.
@@ -120,14 +132,13 @@ func usageError(app *cli.App, command *cli.Command, err error) error {
 	if command != nil {
 		flags = command.Flags
 	}
-	if wrong := wrongValue.FindStringSubmatch(err.Error()); wrong != nil {
-		return fmt.Errorf("--%s %s: want %s", wrong[2], wrong[1], valueKind(cmdline.FindFlag(flags, wrong[2])))
+	name, value, isWrongValue := parseFlagError(err)
+	if isWrongValue {
+		return fmt.Errorf("--%s %s: want %s", name, value, valueKind(cmdline.FindFlag(flags, name)))
 	}
-	unknown := unknownFlag.FindStringSubmatch(err.Error())
-	if unknown == nil {
+	if name == "" {
 		return err
 	}
-	name := unknown[1]
 	dashed := "--" + name
 	if len(name) == 1 {
 		dashed = "-" + name
