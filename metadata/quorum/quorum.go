@@ -406,7 +406,7 @@ const repeatedWarningInterval = 10 * time.Second
 // is stopped, or has a newer term. They are no warnings: the node itself logs which brokers are
 // dead.
 var connectionErrors = map[string]bool{
-	"failed to heartbeat to": true, "failed to appendEntries to": true, "failed to make requestVote RPC": true, "failed to make preVote RPC": true,
+	"failed to heartbeat to": true, "failed to appendEntries to": true, "failed to make requestVote RPC": true,
 	"failed to decode incoming command": true, "failed to flush response": true, "peer has newer term, stopping replication": true,
 }
 
