@@ -187,6 +187,7 @@ func (c *damagedCluster) awaitHealth(want string) {
 }
 
 func TestACoordinatorHasDamageRepaired(t *testing.T) {
+	t.Parallel()
 	for name, place := range map[string]func([]byte) int{
 		"value": inVictimsOffset, "length": inLastBatchWith("victim", 11), "base offset": inLastBatchWith("victim", 7),
 	} {
@@ -286,6 +287,7 @@ func TestADamagedTransactionalIDIsRefused(t *testing.T) {
 
 // Without its marker, the offsets of a transaction would be decided by the producer's next one.
 func TestOffsetsWithADamagedMarkerAreRefused(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		isCommitted bool
 		at          int // in the marker

@@ -18,6 +18,7 @@ import (
 // broker, another consumer gets the same records in the same way. This holds for every codec and
 // every value of acks.
 func TestProducedRecordsAreConsumedAcrossARestart(t *testing.T) {
+	t.Parallel()
 	n := kraftgotest.Start(t, nil)
 	total := 0
 	for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {

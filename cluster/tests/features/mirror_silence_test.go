@@ -165,6 +165,7 @@ func TestStableOffsetThatIsNewerThanTheHighWatermarkStopsNothing(t *testing.T) {
 
 // The partition has no error before the source deletes the records, so its end counts as verified.
 func TestRecordsDeletedWhileTheCopyIsBehindStopThePartition(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"trimmed", "deleted during the fetch"} {
 		t.Run(how, func(t *testing.T) {
 			source, proxy, target := newProxiedSites(t)

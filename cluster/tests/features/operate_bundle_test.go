@@ -17,6 +17,7 @@ import (
 
 // A log directory that works has no error in the bundle.
 func TestBundleOfAHealthyBroker(t *testing.T) {
+	t.Parallel()
 	wait.Long(t)
 	c, err := kgo.NewClient(kgo.SeedBrokers(kraftgotest.Start(t, nil).Client()))
 	if err != nil {

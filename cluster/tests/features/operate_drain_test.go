@@ -17,6 +17,7 @@ import (
 // The topic "wide" has a replica on every broker. So its replica on the drained broker cannot move.
 // The drain still moves the replicas of the other topic, and returns an error that names "wide".
 func TestADrainMovesWhatItCan(t *testing.T) {
+	t.Parallel()
 	wait.Long(t)
 	first := kraftgotest.Start(t, nil)
 	nodes := []*kraftgotest.Node{first, first.Join(nil), first.Join(nil)}

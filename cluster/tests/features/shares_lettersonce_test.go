@@ -17,6 +17,7 @@ import (
 
 // The dead letter topic appends a batch, but its response is lost. Meanwhile an earlier and a later record die.
 func TestLettersAreWrittenOnce(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"by the same leader", "after the leader has restarted", "after the records are gone"} {
 		t.Run(name, func(t *testing.T) {
 			s := newShareSite(t, map[string]string{"cluster.voters": "1", "offsets.topic.replication.factor": "1"})

@@ -25,6 +25,7 @@ import (
 // restart. The salted password of a user appears neither in the log, even at level DEBUG, nor on
 // the admin listener.
 func TestUsersQuotasAndACLs(t *testing.T) {
+	t.Parallel()
 	var log nodetest.LogBuffer
 	debugLog := func(c *cluster.Config) {
 		c.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))

@@ -20,6 +20,7 @@ import (
 // allow. Requests between brokers need no ACL, so the replicas are in sync. The settings of the
 // nodes protect this cluster. It is not founded with [cluster.Config.Secure].
 func TestUsersMayDoWhatACLsAllowOnEachNode(t *testing.T) {
+	t.Parallel()
 	wait.Long(t)
 	secure := func() map[string]string {
 		return map[string]string{

@@ -37,6 +37,7 @@ func startPod(t *testing.T, number int, seeds ...string) cluster.Address {
 
 // A pod that gets its broker only during the drain of another one is drained too.
 func TestAShrinkTakesOutALatePod(t *testing.T) {
+	t.Parallel()
 	wait.Long(t)
 	first := startPod(t, 0)
 	for number := 1; number < 4; number++ {

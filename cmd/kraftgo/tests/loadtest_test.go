@@ -83,6 +83,7 @@ func TestConnectingDoesNotCount(t *testing.T) {
 
 // A measurement also ends if the buffer of the client is full, and no broker answers any more.
 func TestProduceEndsWithoutBrokers(t *testing.T) {
+	t.Parallel()
 	broker := kraftgotest.Start(t, nil)
 	l := loadtest.Load{Topic: "t", Partitions: 1, Options: []kgo.Opt{kgo.SeedBrokers(broker.Client()), kgo.AllowAutoTopicCreation(), kgo.MaxBufferedRecords(10)}, Clients: 1, Size: 100}
 	l.FlushTimeout = 100 * time.Millisecond
@@ -112,6 +113,7 @@ func TestProduceEndsWithoutBrokers(t *testing.T) {
 // A measurement ends even if the broker refuses all records. Here it does so because only one
 // replica is in sync, and min.insync.replicas is 2.
 func TestProduceEndsWithTooFewReplicasInSync(t *testing.T) {
+	t.Parallel()
 	wait.Long(t)
 	broker := kraftgotest.Start(t, map[string]string{"min.insync.replicas": "2"})
 	other := broker.Join(nil)
