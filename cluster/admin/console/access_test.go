@@ -34,7 +34,7 @@ import (
 // without any, one without a login, and a page of another origin. TestChangesNeedTheRightAndTheOrigin
 // has the routes of changes.
 func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	w := startWorld(t, 2, true, withBackup(t, nil))
 	w.fill()

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
@@ -52,7 +53,7 @@ func (u *user) pageThrough(path string) (places []string) {
 
 // Pages and searches in both directions have each record once and in the order of their times, whatever the batches are.
 func TestPagesOfRecordsMatchAModel(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	w := startWorld(t, 2, false, nil)
 	w.createTopic("t", 5, 1)
@@ -200,7 +201,7 @@ func (c stalledConn) Write(b []byte) (int, error) {
 }
 
 func TestASilentBrokerCostsOnlyItsPart(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	w := startWorld(t, 2, false, map[string]string{"offsets.topic.num.partitions": "8"})
 	w.createTopic("t", 2, 1)
@@ -245,7 +246,7 @@ func TestASilentBrokerCostsOnlyItsPart(t *testing.T) {
 
 // Brokers send empty answers to a consumer over its quota, and compaction leaves gaps. Neither may cost a record.
 func TestQuotasAndCompactionHideNoRecord(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	w := startWorld(t, 1, false, map[string]string{"log.cleaner.backoff.ms": "10"})
 	w.createTopic("t", 1, 1, "cleanup.policy=compact", "segment.ms=1", "min.cleanable.dirty.ratio=0.01")

@@ -13,7 +13,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -268,7 +267,7 @@ func accessTargets(t *testing.T, address string) (client, admin *target) {
 // Under ACLs, kraftgo allows and refuses requests like Kafka with StandardAuthorizer.
 // accessDifferences has the exceptions.
 func TestAccess(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	address := *recordAccess
 	if address == "" {

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
@@ -187,6 +188,7 @@ func (c *damagedCluster) awaitHealth(want string) {
 }
 
 func TestACoordinatorHasDamageRepaired(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for name, place := range map[string]func([]byte) int{
 		"value": inVictimsOffset, "length": inLastBatchWith("victim", 11), "base offset": inLastBatchWith("victim", 7),
@@ -219,7 +221,7 @@ func TestASoundReplicaLeadsUntilDamageIsRepaired(t *testing.T) {
 
 // All replicas are damaged. Then a sound copy appears.
 func TestACoordinatorGoesOnUntilASoundCopyAppears(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	c := startDamagedCluster(t, 3)
 	former, at := c.nodes[c.leader()-1], 0
 	c.electFollower(func(log []byte) int { at = inVictimsOffset(log); return at }, true)

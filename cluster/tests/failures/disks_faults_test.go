@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -27,7 +28,7 @@ import (
 // If the disk of the only replica is full, producers get KAFKA_STORAGE_ERROR, which they retry. The
 // fault is shown by /readyz and in the response to DescribeLogDirs, until a write succeeds.
 func TestAFullDiskIsReported(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	var full atomic.Bool
 	node := nodetest.StartNodesWithHooks(t, []nodetest.Hooks{{TuneDisk: func(o *disk.Options) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -24,7 +24,7 @@ import (
 // hands over its partitions. Producers need only retry. The node stops for that only in a cluster that
 // is not finalized.
 func TestANodeWithAFullDiskGivesWay(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	for _, level := range []int16{metadata.LevelOfReserves - 1, metadata.LevelOfReserves} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { testGivingWay(t, level) })

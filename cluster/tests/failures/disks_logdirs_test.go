@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/node/disks"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
@@ -158,7 +159,7 @@ func awaitReplica(t *testing.T, ctx context.Context, n *nodetest.HookedNode, key
 // The second disk of a node hangs while a replica is being opened there. No metadata can take
 // effect on that node any more, so it hands over its partitions and stops.
 func TestANodeStopsIfItsMetadataWaitsForAHungDisk(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	second := filepath.Join(t.TempDir(), "second")
 	var hangs atomic.Bool

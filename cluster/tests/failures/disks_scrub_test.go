@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/acked"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
@@ -65,7 +66,7 @@ func flipRandomBit(t *testing.T, n *kraftgotest.Node, partition int, random *ran
 // followers. Each is found, and repaired with the records of another replica. No acknowledged
 // record is lost or wrong. SCRUB_FLIPS is the number of flipped bits, and SCRUB_SEED the seed.
 func TestFlippedBitsAreRepairedUnderLoad(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	const partitions = 3
 	flips, _ := strconv.Atoi(os.Getenv("SCRUB_FLIPS"))

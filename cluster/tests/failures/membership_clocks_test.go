@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
@@ -103,6 +104,7 @@ func (c *clockCluster) setAll(by time.Duration) {
 
 // The wrong clock is that of the controller.
 func TestOneWrongClockDeletesAndRefusesNothing(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	for _, by := range []time.Duration{month, -month} {
 		t.Run(by.String(), func(t *testing.T) {
@@ -132,6 +134,7 @@ func TestOneWrongClockDeletesAndRefusesNothing(t *testing.T) {
 }
 
 func TestDeletionByAgeWaitsWhileTwoNodesDisagree(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	c := startWithClocks(t, -month, -2*month)
 	c.awaitHealth(operate.TimeNotAgreed, operate.NoBroker, true)
@@ -146,6 +149,7 @@ func TestDeletionByAgeWaitsWhileTwoNodesDisagree(t *testing.T) {
 
 // Nodes of the last release report no clocks.
 func TestRetentionNeedsNoAgreementBelowItsLevel(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	c := startWithClocks(t, 0, 0)
 	c.write("created")

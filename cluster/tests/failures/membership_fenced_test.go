@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
@@ -64,7 +65,7 @@ func fetchAt(t *testing.T, c *kgo.Client, broker int32, topicID [16]byte, offset
 // still acknowledges records that all in-sync replicas have, and serves committed records, so that
 // the cluster works without a controller.
 func TestALeaderWithoutASessionOnlyServesWhatTheISRHas(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	settings := map[string]string{"broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "200"}
 	nodes := []*kraftgotest.Node{kraftgotest.Start(t, settings)}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
@@ -18,7 +19,7 @@ import (
 // Many Kafka clusters begin with broker id 0, so 0 must not mean "no broker". Broker 0 can found a
 // cluster, lead partitions, stop, and return to the ISRs.
 func TestBrokerZeroIsABrokerLikeOthers(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, map[string]string{"broker.id": "0"})
 	anyID := map[string]string{"broker.id": "-1"} // the controller chooses the id

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
@@ -15,7 +16,7 @@ import (
 // A change of the metadata that needs several log entries takes effect completely, and survives a
 // restart. A value that is too large for one entry is refused, and the old value stays.
 func TestLargeChanges(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	a := kraftgotest.Start(t, nil)
 	b := a.Join(nil)
 	admin := kadm.NewClient(nodetest.Client(t, b))

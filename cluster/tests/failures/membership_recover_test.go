@@ -17,6 +17,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
@@ -142,7 +143,7 @@ func TestAClusterThatLostItsQuorumIsRecovered(t *testing.T) {
 // was down when the last topic was created. The cluster continues with the metadata of that node.
 // Replicas of a topic that is not in this metadata are kept under another name.
 func TestANodeThatNeverVotedIsRecovered(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	for _, n := range nodes {
@@ -199,7 +200,7 @@ func TestANodeThatNeverVotedIsRecovered(t *testing.T) {
 // A node that never voted gets the list of voters from a voter, also while the quorum has no
 // leader. A recovery needs the list, since it must be refused if a majority of the voters is up.
 func TestARecoveryGetsTheVotersFromAVoter(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	for _, n := range nodes {
@@ -228,7 +229,7 @@ func TestARecoveryGetsTheVotersFromAVoter(t *testing.T) {
 // A recovery that is not possible, or not needed, is refused with an error that names the next
 // step. The data directory does not change.
 func TestWrongRecoveriesAreRefused(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	t.Run("a copy of the directory of a node that runs", func(t *testing.T) {
 		a := kraftgotest.Start(t, nil)
@@ -327,7 +328,7 @@ func TestWrongRecoveriesAreRefused(t *testing.T) {
 // refusal. The node then waits for a node of that recovery, makes no other node stop, and can get
 // its old metadata back.
 func TestAMistypedRecoveryStopsNoNode(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	const invented = "7-AAAAAAAAAAAAAAAAAAAAAA"
 	nodes := nodetest.StartThree(t)
@@ -435,7 +436,7 @@ func TestOldMetadataIsNeverRemoved(t *testing.T) {
 // A recovery begins a new history of the metadata. A new node that joins the recovered cluster
 // takes this history from the seed that it was given. A node with the old history is refused.
 func TestANewcomerJoinsTheRecoveredCluster(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, nil)
 	b := a.Join(nil)

@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
@@ -24,7 +25,7 @@ import (
 // A node does not start with a wrong directory, seed, secret or broker id. The error says what is
 // wrong, and names the next step.
 func TestWrongNodesAreRefused(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	a := kraftgotest.Start(t, nil)
 	b := a.Join(nil)
@@ -141,7 +142,7 @@ func TestWrongNodesAreRefused(t *testing.T) {
 // the right secret, the member starts, since the other secret may be a new one that the other nodes
 // get later. Otherwise its start fails with an error that names the next step.
 func TestAMemberWithAnotherSecret(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	withRightSecret := func(c *cluster.Config) { c.Secret = []byte("all nodes know this secret") }
 	a := kraftgotest.Start(t, nil, withRightSecret)
@@ -307,7 +308,7 @@ func TestARemovedBrokerStops(t *testing.T) {
 // is found again, its node can take the id back in the same way. The new directory does not take
 // over the vote of the old directory, even if the new node has the address of the old one.
 func TestALostDirectoryIsANewNode(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	for _, n := range nodes {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/wire"
@@ -99,7 +100,7 @@ func TestARepeatedRequestGetsTheFirstResponse(t *testing.T) {
 //
 // The test runs by itself, since a broker that stops waits only briefly for the next controller.
 func TestNoRequestFailsWhileControllersChange(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	nodes := nodetest.StartThree(t)
 	wait.Until(t, "there are three voters", func() bool { return len(nodetest.Voters(t, nodes[0])) == 3 })
 	ctx, cancel := context.WithCancel(t.Context())

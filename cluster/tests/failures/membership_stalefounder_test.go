@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
@@ -45,6 +46,7 @@ func TestAStaleFounderStopsBesideRunningVoters(t *testing.T) {
 }
 
 func TestAStaleFounderThatStartsFirstStopsNoVoter(t *testing.T) {
+	tier.Second(t)
 	a, b, c := startWithStaleFounder(t)
 	b.Stop()
 	c.Stop()

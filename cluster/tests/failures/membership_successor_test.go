@@ -8,14 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
 // All machines are replaced in turn, each as soon as the last one passes the readiness probe of
 // Kubernetes. Then the first directory comes back.
 func TestNodesReturnWithEmptyDirectories(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	nodetest.CreateReplicated(t, nodes[0], "t", 3, nil)

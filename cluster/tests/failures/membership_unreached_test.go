@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
@@ -93,7 +94,7 @@ func TestMetricsShowANodeThatCannotGetAVote(t *testing.T) {
 
 // A voter starts again under an address at which it cannot be called yet, as behind a cache of names.
 func TestANodeThatCannotBeCalledIsNotReady(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	nodetest.CreateReplicated(t, nodes[0], "before", 3, nil)

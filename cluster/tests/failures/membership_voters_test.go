@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
@@ -88,7 +89,7 @@ func TestAVoteMovesByRequest(t *testing.T) {
 // An operator can remove the vote of the controller, too. The controller first hands over the
 // leadership of the quorum.
 func TestTheControllersVoteMovesByRequest(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	wait.Until(t, "there are three voters", func() bool { return slices.Equal(nodetest.Voters(t, nodes[0]), []int32{1, 2, 3}) })

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -30,7 +30,7 @@ import (
 // replays the release's write-ahead log, and keeps the two histories of its bucket apart.
 // testdata/released/faults.go has made the archives.
 func TestReleasedClustersWithFaultsOpen(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	archives, err := filepath.Glob("../../../testdata/released/*/faults-*.tar.gz")
 	if err != nil || len(archives) < 2 {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
@@ -149,7 +150,7 @@ func TestAnOperatorChoosesTheLogThatAnOlderCopyLacks(t *testing.T) {
 // A topic is created while broker 2 is down. Then broker 2 and an older copy of broker 3 form a
 // majority that has never heard of it.
 func TestATopicThatAnOlderCopyHasForgottenIsSetAside(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	c := &olderCopy{t: t, nodes: nodetest.StartNodes(t, 3)}
 	for _, n := range c.nodes {

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
@@ -144,7 +145,7 @@ func (h *throttleTest) isr() []int32 {
 // is throttled (KIP-73). Meanwhile the brokers still acknowledge records that are produced with
 // acks=all. With a higher rate the copy ends.
 func TestThrottledReplicasAreCopiedAtTheRate(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	for _, c := range []struct{ side, replicas, metric string }{
 		{"leader", "0:1,0:2", "kafka_server_leaderreplication_byte_rate"},
 		{"follower", "0:3", "kafka_server_followerreplication_byte_rate"},
@@ -196,7 +197,7 @@ func TestThrottledReplicasAreCopiedAtTheRate(t *testing.T) {
 // If a broker is lost, its replica is replaced by a new one on another broker. The new replica is
 // copied no faster than cluster.replica.rebuild.rate.
 func TestRebuiltReplicasAreCopiedAtTheRate(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	const batch = 40_000
 	const total = 200 * batch
@@ -245,7 +246,7 @@ func startedGoroutines() uint64 {
 // replicas of a topic that is not throttled. When the replica is no longer throttled, the copy
 // ends.
 func TestAThrottledFetchWaits(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	for _, side := range []string{"leader", "follower"} {
 		t.Run(side, func(t *testing.T) {
 			t.Parallel()

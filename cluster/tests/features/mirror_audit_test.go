@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -49,7 +50,7 @@ func TestTombstoneIsMissedWhileTheSourceBecomesCompacted(t *testing.T) {
 }
 
 func TestOpenTransactionDoesNotHideAMissedTombstone(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, target := newSites(t)
 	for _, topic := range []string{"aborted", "committed"} {
 		source.create(topic, 1, "cleanup.policy=compact", "segment.ms=50", "delete.retention.ms=50")

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -63,7 +63,7 @@ func (s *mirrorSite) compactEvidence() {
 }
 
 func TestDivergedPartitionStaysStopped(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, target := newDivergingSites(t)
 	source.electUncleanly()
 	target.awaitText("IsStopped:true", target.status)
@@ -79,7 +79,7 @@ func TestDivergedPartitionStaysStopped(t *testing.T) {
 }
 
 func TestUncleanElectionIsFoundAfterCompaction(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, target := newDivergingSites(t)
 	before := target.contents("t", false)
 	target.nodes[0].Stop()

@@ -13,7 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -25,7 +25,7 @@ func plainLogin(user, password string) map[string]string {
 }
 
 func TestLoginIsEncryptedAndSurvivesANewSecret(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	const password = "the-password-at-the-source"
 	address := port.Reserve(t)

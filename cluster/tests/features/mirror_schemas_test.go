@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
@@ -135,6 +136,7 @@ func TestValidationIsNotCarriedWithoutSchemas(t *testing.T) {
 }
 
 func TestSchemasThatDifferStopTheCutOver(t *testing.T) {
+	tier.Second(t)
 	source, target := newSites(t)
 	source.create("orders", 1)
 	source.register("s", "first")

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -26,7 +27,7 @@ func newProxiedSites(t *testing.T) (source *mirrorSite, proxy *sourceProxy, targ
 }
 
 func TestNothingIsSkippedWhileTheSourceIsSilent(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1, "cleanup.policy=compact")
 	source.write("t", "a=1")
@@ -132,7 +133,7 @@ func TestUsersAreListedWithoutANullList(t *testing.T) {
 }
 
 func TestCutOverEndsThoughTheLastBatchesTakeLongerThanAnAttempt(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, target := newSites(t)
 	const partitions, size = 20, 30_000
 	source.create("t", partitions)

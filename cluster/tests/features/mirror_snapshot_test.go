@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
@@ -83,7 +84,7 @@ func TestOffsetsWaitForTheEndsOfOpenTransactions(t *testing.T) {
 }
 
 func TestUnreadablePartitionHoldsNothingBackAndIsNamed(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, proxy, target := newPipelineSites(t)
 	source.hideRecords(proxy, "out")
 	source.write("out", "b=1")
@@ -173,7 +174,7 @@ func TestRepartitionTopicIsNotTrimmedAfterARestartWithFollowDeletes(t *testing.T
 }
 
 func TestOffsetsWaitForTheResultsOfRecordsThatTheSourceHasDeleted(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, proxy, target := newPipelineSites(t)
 	const scratch = "app-x-repartition"
 	source.create(scratch, 1, "retention.ms=-1")
@@ -197,7 +198,7 @@ func TestOffsetsWaitForTheResultsOfRecordsThatTheSourceHasDeleted(t *testing.T) 
 }
 
 func TestOffsetsDoNotWaitForRecordsThatTheSourceHasLost(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, proxy, target := newPipelineSites(t)
 	editResponses(proxy, func(a *kmsg.ListOffsetsResponse) { // the ends before an unclean election
 		for _, t := range a.Topics {

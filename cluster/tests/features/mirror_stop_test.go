@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
@@ -27,7 +28,7 @@ func (s *mirrorSite) wantStopped(topic, before, reason string) {
 }
 
 func TestSourceThatLosesRecordsStopsThePartition(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	source.write("t", "a=1")

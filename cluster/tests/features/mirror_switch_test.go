@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/wire"
@@ -195,7 +196,7 @@ func TestDirectionIsReversedWithoutCopyingAgain(t *testing.T) {
 }
 
 func TestFailoverListsThousandsOfTransactions(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, target := newSites(t)
 	const producers, partitions = 50, 64
 	source.create("t", partitions)
@@ -218,7 +219,7 @@ func TestFailoverListsThousandsOfTransactions(t *testing.T) {
 }
 
 func TestCutOverTakesATopicThatIsCreatedMeanwhile(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, target := newSites(t)
 	source.create("t", 1)
 	target.mirror(source, operate.MirrorOptions{})

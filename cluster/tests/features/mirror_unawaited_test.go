@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
@@ -61,7 +62,7 @@ func TestFailoverNamesNoTopicThatHasCaughtUp(t *testing.T) {
 }
 
 func TestFailoverNamesATopicThatCouldNotBeCreated(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	source, proxy, target := newPipelineSites(t)
 	editResponses(proxy, func(a *kmsg.DescribeConfigsResponse) {
 		for i := range a.Resources {

@@ -12,14 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // While a broker waits for a controller, it does not answer the request for the quorum. But it
 // answers other requests, so the error must not name it as a broker that does not answer.
 func TestQuorumOfABrokerThatWaitsForAController(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	broker := kraftgotest.Start(t, nil)
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
@@ -143,6 +144,7 @@ func TestRequestsPastTheLimitsAreRefused(t *testing.T) {
 }
 
 func TestSlowReadersHoldABoundedNumberOfLargeResponses(t *testing.T) {
+	tier.Second(t)
 	// Not parallel: with the race detector, this takes so much CPU that requests pass their time limits.
 	n := kraftgotest.Start(t, nil)
 	c := clientOf(t, n)

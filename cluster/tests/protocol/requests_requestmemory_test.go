@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/wire"
@@ -20,7 +21,7 @@ import (
 // a rebalance of their group. Fetches of thousands of partitions ask to wait for weeks, and get a
 // response earlier.
 func TestWaitingRequestsKeepNoRequestMemory(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	n := kraftgotest.Start(t, map[string]string{"queued.max.request.bytes": "1000000", "group.initial.rebalance.delay.ms": "60000"})
 	nodetest.CreateTopic(t, n, "t", 1, nil)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -76,6 +77,7 @@ var doorCases = []doorCase{
 }
 
 func TestEachDoorTakesOnlyTheLoginsOfItsConfiguration(t *testing.T) {
+	tier.Second(t)
 	t.Parallel()
 	routes := findRoutes(t)
 	for i, c := range doorCases {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
@@ -123,7 +124,7 @@ func (s *secretCluster) awaitTopic(ctx context.Context, partitions int32) {
 // replaces the secret file of one node after the other. Until the last node has the new secret, all
 // nodes also accept the former one. After that, the former secret is refused.
 func TestTheSecretIsReplacedWhileTheClusterRuns(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	s := startSecretCluster(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.nodes[0].Address().Client, s.nodes[1].Address().Client), kgo.DefaultProduceTopic("t"), kgo.RecordRetries(0), kgo.DisableIdempotentWrite())
@@ -175,7 +176,7 @@ func TestTheSecretIsReplacedWhileTheClusterRuns(t *testing.T) {
 // replaces its secret file. Node 0 has this file in its data directory, and node 1 has it
 // elsewhere. After the restart, both nodes still accept the former secret, and gossip with it.
 func TestNodesRestartWhileTheSecretIsReplaced(t *testing.T) {
-	wait.Long(t)
+	tier.Second(t)
 	t.Parallel()
 	s := startSecretCluster(t)
 	for i := range 2 {
