@@ -176,7 +176,10 @@ func (n *Node) Restart() {
 // Start starts the stopped node on the same addresses.
 func (n *Node) Start() {
 	n.t.Helper()
-	n.settings["listeners"], n.settings["admin.listener"] = n.addressesAtStop.Client, n.addressesAtStop.Admin
+	if n.settings["advertised.listeners"] == "" { // else the address may be that of a proxy
+		n.settings["listeners"] = n.addressesAtStop.Client
+	}
+	n.settings["admin.listener"] = n.addressesAtStop.Admin
 	n.settings["internal.listener"], n.settings["gossip.listener"] = n.addressesAtStop.Internal, n.addressesAtStop.Gossip
 	n.start(func(*cluster.Config) {})
 }
