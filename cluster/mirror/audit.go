@@ -43,7 +43,9 @@ func (c *partitionCopy) mayPassGap(isDoubtful bool) bool {
 	if compaction == nil || c.end == 0 {
 		return true
 	}
-	if !isDoubtful && !c.audit.isNoted && time.Since(c.currentAt) < min(compaction.DeleteRetention/2, maxTrustedLag) {
+	// A deposed leader reports its old end until it learns of its successor. So only the present leader's word counts.
+	wasCurrent := c.currentAt.After(c.electedAt) && time.Since(c.currentAt) < min(compaction.DeleteRetention/2, maxTrustedLag)
+	if wasCurrent && !isDoubtful && !c.audit.isNoted {
 		return true
 	}
 	c.audit.dueAt, c.audit.isWaiting = time.Now(), !c.audit.isNoted

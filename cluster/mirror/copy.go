@@ -73,6 +73,7 @@ type partitionCopy struct {
 	isReleased     bool    // nothing may be appended any more
 	puller         *puller // nil: the partition waits for a route until retryAt
 	route          route
+	electedAt      time.Time // when the route replaced one with another leader or epoch; zero: it is the first
 	retryAt        time.Time
 	followsDeletes bool // of the mirror, when the route was set
 	version        int  // rises when a response to an earlier fetch must be ignored

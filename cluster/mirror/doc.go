@@ -27,9 +27,9 @@
 // No checksum covers offsets, so a batch behind a gap needs a successor or a second fetch (confirmPlace).
 //
 // The source does not say which tombstones it has removed. It keeps each for delete.retention.ms. So a gap in
-// the offsets is harmless if the partition had all of the source's records a short time ago. Before any
-// other gap is appended, the controller notes that the partition needs an audit. When the partition has caught
-// up, its leader checks that both sides have the same live keys (audit.go, keys.go).
+// the offsets is harmless if the partition had all records of the source's present leader a short time ago.
+// Before any other gap is appended, the controller notes that the partition needs an audit. When the partition
+// has caught up, its leader checks that both sides have the same live keys (audit.go, keys.go).
 //
 // The offsets of groups are copied only after the records that the source had when they were read (snapshot.go).
 //

@@ -215,6 +215,9 @@ func (c *partitionCopy) findRoute(found sourceTopics, err error) bool {
 	case t.partitions[name.Partition].leader < 0:
 		c.fail("the partition has no leader at the source")
 	default:
+		if c.route.leader >= 0 && c.route != t.partitions[name.Partition] {
+			c.electedAt = time.Now()
+		}
 		c.route = t.partitions[name.Partition]
 		return true
 	}

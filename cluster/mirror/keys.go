@@ -21,6 +21,9 @@ var errKeysInTransaction = errors.New("the source has deleted keys that have a v
 // keyOffsets has an offset for each key, by the key's hash.
 type keyOffsets = map[uint64]wire.Offset
 
+// notDeleted replaces the offset of a key that is live here, once the source has shown that it has not deleted the key.
+const notDeleted wire.Offset = -1
+
 // keyCount counts the keys that differ in one way.
 type keyCount struct {
 	count int
@@ -46,8 +49,8 @@ type keyComparison struct {
 }
 
 // compareKeys describes how the keys of a partition differ from those of its source, or returns "". The source has
-// deleted a key if it has no record of it at or above the offset here. The copy lacks a key if the same holds the
-// other way round.
+// deleted a key if it has no record of it at or above the offset here, or if the last of these is a tombstone that the
+// copy has passed. The copy lacks a key if the same holds the other way round.
 func compareKeys(ctx context.Context, p *replica.Partition, scan sourceScan, maxKeys int) (string, error) {
 	for end := p.Log().End(); p.HighWatermark() < end; {
 		if !sleep(ctx, holdPause, nil) {
@@ -92,7 +95,12 @@ func (c *keyComparison) pass(ctx context.Context) error {
 		if key < c.low || key > c.high || r.Key == nil || isLive && r.Offset < own {
 			return
 		}
-		delete(live, key)
+		// Each replica has its own cleaner. So this one may have a tombstone that another had removed before it was copied.
+		if isLive && r.Value == nil && r.Offset < stable {
+			live[key] = r.Offset
+		} else if isLive {
+			live[key] = notDeleted
+		}
 		if delete(missing, key); r.Value == nil || r.Offset >= stable || isLive && r.Offset == own {
 			return
 		}
@@ -106,15 +114,15 @@ func (c *keyComparison) pass(ctx context.Context) error {
 		return err
 	}
 	// Below its start, the source has lost records by retention. From its last stable offset on, it was not read.
-	maps.DeleteFunc(live, func(_ uint64, o wire.Offset) bool { return o < theirs.start || o >= theirs.end })
+	maps.DeleteFunc(live, func(_ uint64, o wire.Offset) bool { return o == notDeleted || o < theirs.start || o >= theirs.end })
 	if err := c.countDeleted(ctx, live); err != nil || mutant.AuditsOneWay() {
 		return err
 	}
 	return c.countMissing(ctx, missing, theirs.end)
 }
 
-// countDeleted counts those keys that are still live here. The copy has gone on meanwhile, and may have got
-// tombstones that the source has removed since.
+// countDeleted counts those keys that still have a value here, at their offset or below. The copy has gone on
+// meanwhile, and may have got tombstones that the source has removed since.
 func (c *keyComparison) countDeleted(ctx context.Context, suspects keyOffsets) error {
 	if len(suspects) == 0 {
 		return nil
@@ -122,11 +130,11 @@ func (c *keyComparison) countDeleted(ctx context.Context, suspects keyOffsets) e
 	now, inTransaction, err := liveKeys(ctx, c.partition, c.seed, c.low, &c.high, math.MaxInt)
 	for key, o := range suspects {
 		switch at, ok := now[key]; {
-		case !ok || at != o:
+		case !ok || at > o:
 		case inTransaction[key]:
 			c.undecided = errKeysInTransaction
 		default:
-			c.deleted.add(o)
+			c.deleted.add(at)
 		}
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
@@ -101,4 +102,38 @@ func TestAnAbortedTombstoneWhoseMarkerWasMissedStopsThePartition(t *testing.T) {
 	source.awaitMarkerRemoval(2)
 	target.resume()
 	target.wantRefusal("the copy lacks the last record of 1 key of the source")
+}
+
+// Each replica of the source has its own cleaner. So the one that is compared may have what another had removed.
+func TestMissedTombstoneIsFoundWhileAReplicaOfTheSourceHasIt(t *testing.T) {
+	source, proxy, target := newProxiedSites(t)
+	source.create("t", 1, "cleanup.policy=compact")
+	source.write("t", "gone=1")
+	source.write("t", "gone")
+	source.write("t", "more=1")
+	proxy.editCopyFetches(func(a *kmsg.FetchResponseTopicPartition) { removeBatch(a, 1) })
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitText("0:gone=1 2:more=1", func() string { return target.contents("t", false) })
+	source.set("t", "delete.retention.ms", "3600000") // that makes an audit due
+	target.wantRefusal("1 key that is deleted there has a value here, the first at offset 0")
+}
+
+// A leader that does not know of its successor reports an old end. The cleaner has had all that time.
+func TestGapAfterADeposedLeaderOfTheSourceIsAudited(t *testing.T) {
+	wait.Long(t)
+	source, proxy, target := newProxiedSites(t)
+	source.create("t", 1, "cleanup.policy=compact")
+	source.write("t", "gone=1")
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitEqual(source, "t")
+	proxy.editCopyFetches(func(a *kmsg.FetchResponseTopicPartition) {
+		a.HighWatermark, a.LastStableOffset, a.RecordBatches = 1, 1, []byte{}
+	})
+	source.write("t", "gone")
+	source.write("t", "more=1")
+	source.nodes[0].Stop()
+	proxy.editCopyFetches(func(a *kmsg.FetchResponseTopicPartition) { removeBatch(a, 1) })
+	source.nodes[0].Start()
+	target.awaitText("0:gone=1 2:more=1", func() string { return target.contents("t", false) })
+	target.wantRefusal("1 key that is deleted there has a value here, the first at offset 0")
 }

@@ -80,3 +80,26 @@ func (p *sourceProxy) leaveOut(isLeftOut func(wire.TopicID, batch.Header) bool) 
 func (p *sourceProxy) withhold(low, high wire.Offset) {
 	p.leaveOut(func(_ wire.TopicID, h batch.Header) bool { return h.BaseOffset() >= low && h.BaseOffset() <= high })
 }
+
+// editCopyFetches is editFetches for the fetches of a copy alone. Those of an audit ask for committed records.
+func (p *sourceProxy) editCopyFetches(edit func(*kmsg.FetchResponseTopicPartition)) {
+	p.edit.Store(new(func(q kmsg.Request, a kmsg.Response) bool {
+		if q, ok := q.(*kmsg.FetchRequest); ok && q.IsolationLevel == 0 {
+			for _, t := range a.(*kmsg.FetchResponse).Topics {
+				edit(&t.Partitions[0])
+			}
+		}
+		return true
+	}))
+}
+
+// removeBatch removes the batch at an offset from a response, as a cleaner would.
+func removeBatch(a *kmsg.FetchResponseTopicPartition, offset wire.Offset) {
+	kept := []byte{}
+	for h, rest, err := batch.Next(a.RecordBatches); err == nil; h, rest, err = batch.Next(rest) {
+		if h.BaseOffset() != offset {
+			kept = append(kept, h...)
+		}
+	}
+	a.RecordBatches = kept
+}
