@@ -26,6 +26,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 // simMirror is a second cluster that mirrors all topics of a [dataSimulation]. It has faults of its own, and the
@@ -300,8 +301,12 @@ func (m *simMirror) checkEnd() {
 // compare fails the run if a partition is not what its source and its state allow.
 func (m *simMirror) compare(t operate.MirrorTopic, p int, own, theirs committedRecords) {
 	name, isCutOver := fmt.Sprint(t.State, " ", t.Topic, "-", p), t.State == operate.MirrorCutOver
-	if own.stable != own.end || own.end < t.Ends[p] || isCutOver && (own.end != theirs.end || own.end != t.Ends[p]) {
-		m.addFailure("%s is stable up to %d and ends at %d; the mirror reports %d, and the source ends at %d", name, own.stable, own.end, t.Ends[p], theirs.end)
+	// An election at the source may add markers after the cut-over. The new coordinator acts on its log, which can have
+	// a record that the former one took for lost, and so did not list.
+	hasSourcesEnd := theirs.dataEnd <= own.end && own.end <= theirs.end
+	if own.stable != own.end || own.end < t.Ends[p] || isCutOver && (!hasSourcesEnd || own.end != t.Ends[p]) {
+		m.addFailure("%s is stable up to %d and ends at %d; the mirror reports %d, and the source ends at %d, with data up to %d",
+			name, own.stable, own.end, t.Ends[p], theirs.end, theirs.dataEnd)
 	}
 	if t.Topic == workload.CompactedTopic || t.Topic == keysTopic || t.Topic == uncleanTopic {
 		if isCutOver && !maps.Equal(own.values, theirs.values) {
@@ -358,6 +363,7 @@ func (m *simMirror) checkShareGroup(ctx context.Context, t operate.MirrorTopic) 
 type committedRecords struct {
 	next               int64 // the first offset that was not read
 	start, stable, end int64
+	dataEnd            int64 // only markers follow
 	records            map[int64]string
 	values             map[string]string // of the keys that are not deleted
 }
@@ -384,6 +390,11 @@ func readCommitted(ctx context.Context, c *kgo.Client, topic string, p int32) (o
 			out.records[r.Offset] = fmt.Sprintf("%s=%s", r.Key, r.Value)
 			if out.values[string(r.Key)] = string(r.Value); r.Value == nil {
 				delete(out.values, string(r.Key))
+			}
+		}
+		for h, rest, err := batch.Next(a.RecordBatches); err == nil; h, rest, err = batch.Next(rest) {
+			if !h.Control() {
+				out.dataEnd = int64(h.NextOffset())
 			}
 		}
 		out.next = max(next, offset)
