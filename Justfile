@@ -14,7 +14,7 @@ build:
 
 # the tests of the first tier
 test *ARGS:
-    go test {{ARGS}} ./...
+    go test -vet=off {{ARGS}} ./...
 
 # formatting, vet, staticcheck, the rules for the source tree
 check:
