@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -193,7 +194,13 @@ func (m *simMirror) failOverEarly(ctx context.Context) {
 }
 
 // mayStop reports whether the source can have removed something of a topic before it was copied.
-func (m *simMirror) mayStop(topic, reason string) bool {
+func (m *simMirror) mayStop(topic string, problem operate.MirrorPartitionProblem) bool {
+	reason := problem.Reason
+	// A copy that has missed the marker of an aborted tombstone takes it for a part of the producer's next transaction.
+	if _, first, ok := strings.Cut(reason, "of the source, the first at offset "); ok && topic == workload.CompactedTopic {
+		offset, _ := strconv.ParseInt(first, 10, 64)
+		return m.source.workload.Load().HasAbortedTombstoneAfter(problem.Partition, offset)
+	}
 	return strings.Contains(reason, "deleted at the source") && topic != simTopicName || !m.followsDeletes && strings.Contains(reason, "has deleted the records") ||
 		topic == workload.CompactedTopic && strings.Contains(reason, "has removed") || topic == uncleanTopic
 }
@@ -205,7 +212,7 @@ func (m *simMirror) switchAll(ctx context.Context) error {
 		return err
 	}
 	for _, t := range status.TopicStates {
-		if t.State == operate.MirrorStopped && m.mayStop(t.Topic, t.Problems[0].Reason) {
+		if t.State == operate.MirrorStopped && m.mayStop(t.Topic, t.Problems[0]) {
 			m.note("%s has stopped: %s", t.Topic, t.Problems[0].Reason)
 			if !m.retry("fail over", func(ctx context.Context) error {
 				_, err := m.cluster.FailOver(ctx, simMirrorName, operate.CutOverOptions{Topics: []string{t.Topic}})

@@ -251,3 +251,15 @@ func shuffled[T any](random *rand.Rand, list []T) []T {
 	random.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	return list
 }
+
+// HasAbortedTombstoneAfter reports whether a transaction that was not committed has deleted the key of a record of
+// [CompactedTopic] later.
+func (w *Workload) HasAbortedTombstoneAfter(number int32, offset int64) (found bool) {
+	w.model.with(partitionName{CompactedTopic, number}, func(p *partition) {
+		first := p.byOffset[offset]
+		found = first != nil && slices.ContainsFunc(p.byKey[first.key], func(r *record) bool {
+			return r.id > first.id && r.isTombstone && r.transaction != nil && r.transaction.state != committed
+		})
+	})
+	return found
+}
