@@ -47,7 +47,8 @@ func checksum(key, content []byte) uint32 {
 func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
 func encodeEntry(entry *raft.Log) (value []byte, err error) {
-	handle := codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}} // as raft-boltdb does
+	var handle codec.MsgpackHandle
+	handle.TimeNotBuiltin = true // as raft-boltdb does
 	if err := codec.NewEncoderBytes(&value, &handle).Encode(entry); err != nil {
 		return nil, err
 	}
