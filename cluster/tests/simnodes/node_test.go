@@ -50,6 +50,7 @@ type simNode struct {
 	mayStopForDisk atomic.Bool // its disk has hung since its start, and those of others have not
 	awaitsRoom     atomic.Bool // its start has ended on a full disk without a reserve
 	// The bucket refuses these requests of the node.
+	//lint:ignore U1000 the files with the tag synctests use them
 	isDeniedReads, isDeniedWrites atomic.Bool
 	lacksKeyFile                  atomic.Bool
 	ownBucket                     *bucket.Bucket // replaces the cluster's from the next start on; may be nil
