@@ -6,6 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage/clean"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
@@ -63,4 +64,36 @@ func copyAll(l *Log, maxBytes int) error {
 		}
 	}
 	return nil
+}
+
+// A base offset that is too high makes a batch claim the offsets of later ones. A reader of these that got it instead
+// would skip their records.
+func TestAReadGetsNoEarlierBatchWithTooHighAnOffset(t *testing.T) {
+	const batches, lowestByte = 48, 7
+	fs, options := testFS(t), compactedOptions
+	options.SegmentBytes, options.IndexInterval = 1<<20, 400
+	l, _ := testLog(t, fs, &testKeeper{}, options)
+	var sound []batch.Header
+	for i := range 8 * batches { // the places of the last ones are in memory
+		h := batch.Header(readAll(t, l, mustAppend(t, l, testBatch{valueBytes: i}).First, l.End(), 1<<20))
+		sound = append(sound, h)
+	}
+	name, position := l.currentSegments()[0].LogName, 0
+	for damaged := range wire.Offset(batches) {
+		for bit := range 4 {
+			flipBit(t, fs, name, (position+lowestByte)*8+bit)
+			for from := damaged + 1; from <= damaged+1<<bit; from++ {
+				before, _, _ := l.Read(0, position+1, l.End(), false) // it leaves a cursor at the damaged batch
+				before.Release()
+				slice, _, err := l.Read(from, 1<<20, l.End(), true)
+				head := make(batch.Header, batch.HeaderSize)
+				if _, _ = slice.ReadInto(head); !errors.Is(err, ErrCorrupt) && head.CRC() != sound[from].CRC() {
+					t.Fatalf("bit %d of the offset %d is flipped: a read from %d gets another batch (%v), want the right one or ErrCorrupt", bit, damaged, from, err)
+				}
+				slice.Release()
+			}
+			flipBit(t, fs, name, (position+lowestByte)*8+bit)
+		}
+		position += len(sound[damaged])
+	}
 }

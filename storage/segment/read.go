@@ -108,15 +108,17 @@ func (s *Segment) lastBoundary(f *File, first, want, limit int64, minOne bool, c
 	}
 	stop := first
 	next := noOffset
+	isSure := true // false: next follows a gap, and may be a damaged offset that only Seek notices
 	_, err = s.walkInOrder(f, max(first, int64(e.position)), limit, func(h batch.Header, p int64) bool {
 		if p+int64(h.Size()) > want && !(minOne && p == first) {
+			isSure = h.BaseOffset() == next || s.isIndexedAs(e, h, p)
 			stop, next = p, h.BaseOffset()
 			return false
 		}
 		stop, next = p+int64(h.Size()), h.NextOffset()
 		return true // the next header shows whether this batch is in its place
 	})
-	if err == nil && next != noOffset {
+	if err == nil && next != noOffset && isSure {
 		s.setCursor(next, stop, cuts)
 	}
 	return stop, next, err

@@ -109,13 +109,24 @@ func (s *Segment) Seek(f io.ReaderAt, o wire.Offset, size int64) (Boundary, erro
 	var found Boundary
 	search := func() error {
 		found.Offset = s.End()
-		found.Position, err = s.walkInOrder(f, from, size, func(h batch.Header, _ int64) bool {
+		previousEnd := s.Base
+		var unsure Boundary // the end of the batch that was found, if it may be an earlier one with too high an offset
+		found.Position, err = s.walkInOrder(f, from, size, func(h batch.Header, p int64) bool {
 			if h.LastOffset() < o {
+				previousEnd = h.NextOffset()
 				return true
 			}
 			found.Offset = h.BaseOffset()
+			if min(o, found.Offset) > previousEnd && !s.isIndexedAs(e, h, p) {
+				unsure = Boundary{h.NextOffset(), p + int64(h.Size())}
+			}
 			return false
 		})
+		if err == nil && unsure.Position > 0 && unsure.Position < size {
+			if err = s.checkSuccessor(f, previousEnd, unsure); err != nil {
+				found.Position = unsure.Position
+			}
+		}
 		return err
 	}
 	// An index entry for o points to a batch that begins at or below o. If the batch at that
@@ -133,6 +144,24 @@ func (s *Segment) Seek(f io.ReaderAt, o wire.Offset, size int64) (Boundary, erro
 		}
 	}
 	return found, err
+}
+
+// isIndexedAs reports whether an index entry confirms the offsets of the batch at a position.
+func (s *Segment) isIndexedAs(e offsetEntry, h batch.Header, position int64) bool {
+	return position > 0 && position == int64(e.position) && h.LastOffset() == s.absolute(e.offset)
+}
+
+// checkSuccessor checks a batch that follows a gap from the offset gapStart on, and has its end at a boundary. An offset
+// that is too high looks like such a gap, and shows only at the next batch. The error wraps ErrCorrupt.
+func (s *Segment) checkSuccessor(f io.ReaderAt, gapStart wire.Offset, end Boundary) error {
+	var head [batch.HeaderSize]byte
+	if n, _ := f.ReadAt(head[:], end.Position); n < len(head) {
+		return nil // the readers of that batch meet the error
+	}
+	if o := batch.Header(head[:]).BaseOffset(); o >= gapStart && o < end.Offset {
+		return fmt.Errorf("%w: %s at position %d: a batch begins at offset %d, and the one before it ends at %d", ErrCorrupt, s.LogName, end.Position, o, end.Offset-1)
+	}
+	return nil
 }
 
 // seekPastDamage returns the position of a batch that begins exactly at o, behind the damaged batch
