@@ -128,7 +128,10 @@ func returnFromOlderCopy(d *dataSimulation, x *simNode) func() {
 	d.endAll(!d.durability.mayBeUnsynced.Load(), restore)
 	return func() {
 		if bearsNoMore {
-			defer d.wait(time.Minute, "the older copy catches up", func() bool { return d.hasCaughtUp(x) })
+			defer func() {
+				defer d.net.SuspendMetadataLags()() // with a lag above the timeout of a heartbeat, the node cannot register
+				d.wait(time.Minute, "the older copy catches up", func() bool { return d.hasCaughtUp(x) })
+			}()
 		}
 		if d.random.IntN(2) == 0 {
 			d.startInAnyOrder(d.nodes, 100*time.Millisecond) // all can be reached at the first election
