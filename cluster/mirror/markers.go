@@ -33,9 +33,10 @@ func (c *partitionCopy) checkTransactions() {
 // be read, the result is false, and the next call reads it again.
 func (c *partitionCopy) hasGapFrom(from wire.Offset) bool {
 	log := c.partition.Log()
-	if from < log.Start() {
-		return true
+	if from < log.Start() && c.partition.Settings().Compact {
+		return true // retention here may have deleted the gap
 	}
+	from = max(from, log.Start()) // without compaction, only skipDeleted leaves a gap, and it ends all transactions
 	if from < c.gapless.from || from > c.gapless.to {
 		c.gapless = offsetRange{from, from}
 	}

@@ -2,6 +2,7 @@ package features
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -122,4 +123,39 @@ func TestLowerWatermarkAfterAnElectionIsNoDivergence(t *testing.T) {
 	source.awaitText("stable 4", func() string { return source.contents("t", true) })
 	target.cutOver()
 	target.awaitEqual(source, "t")
+}
+
+// A new leader can report a transaction as ended whose marker is above its high watermark. That is no divergence either
+// if retention here has deleted the transaction's records.
+func TestRetentionOfAnOpenTransactionIsNoDivergence(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	source, proxy := newSourceBehindProxy(t)
+	target := newMirrorSite(t, 1, map[string]string{"log.retention.check.interval.ms": "50"})
+	source.create("t", 1)
+	end := source.transaction("x", "t", "a")
+	target.mirror(source, operate.MirrorOptions{})
+	target.awaitEqual(source, "t")
+	target.pause()
+	target.set("t", "retention.ms", "1")
+	target.awaitText("start 1:", func() string { return target.contents("t", false) })
+	var fetches atomic.Int32
+	editResponses(proxy, func(response *kmsg.FetchResponse) {
+		if fetches.Add(1); len(response.Topics) > 0 {
+			a := &response.Topics[0].Partitions[0]
+			a.LastStableOffset = a.HighWatermark
+		}
+	})
+	target.resume()
+	target.await("the mirror has judged two responses", func() string {
+		if status := target.status(); fetches.Load() < 3 && !strings.Contains(status, "IsStopped:true") {
+			return status + " after too few fetches"
+		}
+		return ""
+	})
+	end(kgo.TryCommit)
+	if status := target.status(); strings.Contains(status, "IsStopped:true") {
+		t.Fatalf("the status is %s, want no stop", status)
+	}
+	target.awaitText("stable 2 end 2", func() string { return target.contents("t", false) })
 }
