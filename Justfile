@@ -289,6 +289,11 @@ bench-flood *ARGS: build
 bench-idle *ARGS: build
     go run ./cmd/bench idle -kraftgo bin/kraftgo {{ARGS}}
 
+# a light load of Java clients beside 1,500 and 10,000 idle partitions (needs Java and Maven)
+[group('benchmarks')]
+bench-sparse *ARGS: build
+    go run ./cmd/bench sparse {{ARGS}}
+
 # how long one node takes for work at a usual size, and at ten and thirty times that size
 [group('benchmarks')]
 bench-growth *ARGS: build

@@ -16,10 +16,10 @@ import (
 )
 
 const cloudMethod = `Each broker has an emulated network disk, which shares this machine with the brokers and the clients. A cell has the median of its runs, and their range.
-Producers send prepared requests with acks=all, and records of 1 KiB. kraftgo syncs before it acknowledges. Kafka does not, and its dirty pages are limited.
+Producers send prepared requests with acks=all, or are Java's with its defaults. Records have 1 KiB. kraftgo syncs before it acknowledges. Kafka does not, and its dirty pages are limited.
 The programs take turns. They warm up on unthrottled disks. Between runs the disks are synced, and their page cache is dropped.
 The share of the disk counts produced and consumed bytes. Bytes per byte and I/Os per MB count writes. With three brokers they are means of the disks.
-What a run has left dirty is written after it, and is in no other figure. Broker CPU is that of all brokers, in % of a core.
+What a run has left dirty is written after it, and is in no other figure. Broker CPU is that of all brokers. It and the idle CPU are in % of a core.
 `
 
 // cloudBench has the flags and the results of 'bench clouddisk'.
@@ -35,6 +35,7 @@ type cloudBench struct {
 	script                  string
 	printsLogs              bool
 	ballast                 *ballast
+	java                    *javaClients // nil: no row needs them
 	table                   cloudTable
 }
 
@@ -49,6 +50,12 @@ func cloudDiskCommand(args []string) (err error) {
 	}
 	if b.ballast != nil {
 		defer b.ballast.remove()
+	}
+	if slices.ContainsFunc(b.rows, func(r cloudRow) bool { return r.java != nil }) {
+		if b.java, err = startJavaClients(); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, b.java.close()) }()
 	}
 	fmt.Print(cloudMethod)
 	if err := printDiskSpeed(clouddisk.Config{Speed: b.speed, FileSystem: b.fileSystems[0]}); err != nil {
@@ -81,7 +88,7 @@ func (b *cloudBench) parse(args []string) error {
 	rows := flags.String("rows", strings.Join(names, ","), "the loads, with commas between them")
 	fileSystems := flags.String("fs", "xfs,ext4", "the file systems, with commas between them")
 	flags.IntVar(&b.runs, "runs", 3, "how often each program runs each load")
-	seconds := flags.Float64("seconds", 3, "how long a run is measured; with three brokers at least "+demotionTime.String())
+	seconds := flags.Float64("seconds", 3, "how long a run is measured; with three brokers at least "+demotionTime.String()+", and with Java "+javaRunTime.String())
 	flags.DurationVar(&b.leadIn, "lead-in", time.Second, "how long a load runs on the throttled disk before it is measured")
 	flags.Float64Var(&b.speed.MBPerSecond, "mbps", clouddisk.GP3.MBPerSecond, "throughput of a disk in MB/s")
 	flags.Float64Var(&b.speed.IOPS, "iops", clouddisk.GP3.IOPS, "I/Os per second of a disk")
@@ -97,7 +104,7 @@ func (b *cloudBench) parse(args []string) error {
 	flags.Usage = func() {
 		fmt.Fprint(flags.Output(), cloudMethod, "\n")
 		for _, row := range cloudRows {
-			fmt.Fprintf(flags.Output(), "  %-9s %s\n", row.name, row.label)
+			fmt.Fprintf(flags.Output(), "  %-12s %s\n", row.name, row.label)
 		}
 		fmt.Fprintln(flags.Output())
 		flags.PrintDefaults()

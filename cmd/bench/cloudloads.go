@@ -22,6 +22,8 @@ type cloudRow struct {
 	isKeyed                        bool
 	isSingle                       bool // a producer sends one batch at a time
 	hasConsumer                    bool
+	// java replaces the prepared requests and the fields above that describe them; nil: the row has no Java clients.
+	java *javaLoad
 }
 
 var cloudRows = []cloudRow{
@@ -35,10 +37,26 @@ var cloudRows = []cloudRow{
 	{name: "keyed", label: "keyed records in 2 KiB batches, 4 producers, 200 partitions", brokers: 1, producers: 4, partitions: 200, batchKiB: 2, isKeyed: true},
 	{name: "lagging", label: "16 KiB batches, 4 producers, 6 partitions, and a lagging consumer", brokers: 1, producers: 4, partitions: 6, batchKiB: 16, hasConsumer: true},
 	{name: "three", label: "three brokers and replicas, 16 KiB batches, 4 producers, 6 partitions", brokers: 3, producers: 4, partitions: 6, batchKiB: 16},
+	{name: "java-backlog", label: "Java: 30 MB/s on 6 partitions, and a consumer of a backlog on 24", brokers: 1, partitions: 6, hasConsumer: true,
+		java: &javaLoad{producers: 1, recordsPerSecond: 29_297, acks: "all", consumedTopic: wideBacklogRow.name}},
+	{name: "java-keyed", label: "Java: keys, 4 producers, 200 partitions", brokers: 1, partitions: 200, java: &javaLoad{producers: 4, acks: "all", isKeyed: true}},
+	{name: "java-wide", label: "Java: keys, 4 producers, 1,000 partitions", brokers: 1, partitions: 1000, java: &javaLoad{producers: 4, acks: "all", isKeyed: true}},
+	{name: "java-acks1", label: "Java: acks=1, 4 producers, 6 partitions", brokers: 1, partitions: 6, java: &javaLoad{producers: 4, acks: "1"}},
 }
 
-// backlogRow writes what the lagging consumer reads.
-var backlogRow = cloudRow{name: "backlog", producers: 1, partitions: 1, batchKiB: 64}
+// These rows write what the lagging consumers read.
+var (
+	backlogRow     = cloudRow{name: "backlog", producers: 1, partitions: 1, batchKiB: 64}
+	wideBacklogRow = cloudRow{name: "wide-backlog", producers: 1, partitions: 24, batchKiB: 16}
+)
+
+// backlog returns the row that writes what this row's consumer reads.
+func (r cloudRow) backlog() cloudRow {
+	if r.java != nil {
+		return wideBacklogRow
+	}
+	return backlogRow
+}
 
 // The Java producer's defaults of max.in.flight.requests.per.connection and max.request.size.
 const javaRequestsInFlight, javaRequestKiB = 5, 1024
@@ -79,10 +97,17 @@ func (r cloudRow) requests(partitions []int32) (requests [][]byte) {
 type cloudTally struct {
 	producedBytes, consumedBytes int64
 	refusedBatches               int
-	latencies                    []time.Duration // of each request
+	latencies                    []time.Duration // of each request, or with Java of a sample of the records
 }
 
-// cloudLoad is the running clients of a row.
+// runningLoad is the running clients of a row.
+type runningLoad interface {
+	snapshot() cloudTally
+	hasEnded() bool // before stop, which then returns why
+	stop() error
+}
+
+// cloudLoad is a [runningLoad] of prepared requests.
 type cloudLoad struct {
 	row        cloudRow
 	batchBytes int
@@ -196,6 +221,8 @@ func (l *cloudLoad) snapshot() cloudTally {
 	defer l.mu.Unlock()
 	return l.tally
 }
+
+func (l *cloudLoad) hasEnded() bool { return l.isStopping.Load() }
 
 // stop waits for the responses to the requests in flight.
 func (l *cloudLoad) stop() error {

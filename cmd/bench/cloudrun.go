@@ -5,7 +5,11 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"runtime"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/clouddisk"
@@ -14,22 +18,28 @@ import (
 const (
 	// demotionTime is the shortest run that can show a demotion, which takes five slow seconds.
 	demotionTime = 8 * time.Second
+	// Java's clients need a moment to connect and fill their buffers, and a run must have a checkpoint.
+	javaWarmUp, javaLeadIn, javaRunTime = 4 * time.Second, 2 * time.Second, 8 * time.Second
 	// minAvailableBytes is the memory without which no run begins, since the disks are in memory.
 	minAvailableBytes = 1 << 30
 )
 
 // warmUp creates the topics, and runs the loads on the unthrottled disks.
 func (c *cloudCluster) warmUp(rows []cloudRow) error {
-	runBytes := int64(c.bench.speed.MBPerSecond * 1e6 * (c.bench.leadIn + c.bench.length).Seconds())
 	for _, row := range rows {
+		leadIn, length := c.bench.timesOf(row)
+		runBytes := int64(c.bench.speed.MBPerSecond * 1e6 * (leadIn + length).Seconds())
 		if row.hasConsumer {
 			// The backlog is more than the disk can read in a run.
-			if err := c.fill(backlogRow, runBytes+runBytes/10, nodeLimit); err != nil {
+			if err := c.fill(row.backlog(), runBytes+runBytes/10, nodeLimit); err != nil {
 				return err
 			}
 		}
 		// kraftgo creates the files of its write-ahead log as it needs them, and reuses them from then on.
 		bytes, limit := runBytes, 1500*time.Millisecond
+		if row.java != nil {
+			limit = javaWarmUp
+		}
 		if c.isKafka() {
 			// The compilers of the JVMs share the cores.
 			bytes, limit = math.MaxInt64, c.bench.kafkaWarmUp*time.Duration(row.brokers)/time.Duration(len(rows))
@@ -50,13 +60,13 @@ func (c *cloudCluster) fill(row cloudRow, bytes int64, limit time.Duration) erro
 	if err != nil {
 		return err
 	}
-	for end := time.Now().Add(limit); time.Now().Before(end) && l.snapshot().producedBytes < bytes && !l.isStopping.Load(); {
+	for end := time.Now().Add(limit); time.Now().Before(end) && l.snapshot().producedBytes < bytes && !l.hasEnded(); {
 		pause(10 * time.Millisecond)
 	}
 	return errors.Join(l.stop(), c.settle())
 }
 
-func (c *cloudCluster) startLoad(row cloudRow) (*cloudLoad, error) {
+func (c *cloudCluster) startLoad(row cloudRow) (runningLoad, error) {
 	available, memoryErr := memory("MemAvailable")
 	leaders, err := c.leaders(row.name)
 	if err := errors.Join(memoryErr, err); err != nil {
@@ -64,6 +74,9 @@ func (c *cloudCluster) startLoad(row cloudRow) (*cloudLoad, error) {
 	}
 	if available < minAvailableBytes {
 		return nil, fmt.Errorf("only %d MiB of memory are left for the disks; choose fewer -rows, -runs or -seconds", available>>20)
+	}
+	if row.java != nil {
+		return c.bench.java.start(strings.Join(slices.Collect(maps.Keys(leaders)), ","), row.name, *row.java)
 	}
 	return startCloudLoad(row, leaders), nil
 }
@@ -107,19 +120,34 @@ type cloudSample struct {
 	machine    cpuTimes
 }
 
-func (c *cloudCluster) sample(l *cloudLoad) (cloudSample, error) {
-	counters, diskErr := c.diskCounters()
-	cpu, cpuErr := c.cpu()
+// sampleLoad leaves out the counters of the disks.
+func sampleLoad(b *broker, l runningLoad) (cloudSample, error) {
+	cpu, cpuErr := b.cpu()
 	machine, machineErr := readCPUTimes()
-	return cloudSample{l.snapshot(), counters, time.Now(), cpu, machine}, errors.Join(diskErr, cpuErr, machineErr)
+	return cloudSample{cloudTally: l.snapshot(), at: time.Now(), cpuSeconds: cpu, machine: machine}, errors.Join(cpuErr, machineErr)
+}
+
+func (c *cloudCluster) sample(l runningLoad) (cloudSample, error) {
+	counters, diskErr := c.diskCounters()
+	s, err := sampleLoad(&c.broker, l)
+	s.Counters = counters
+	return s, errors.Join(diskErr, err)
+}
+
+// timesOf returns for how long a row runs before it is measured, and for how long it is measured.
+func (b *cloudBench) timesOf(row cloudRow) (leadIn, length time.Duration) {
+	switch {
+	case row.java != nil:
+		return max(b.leadIn, javaLeadIn), max(b.length, javaRunTime)
+	case row.brokers > 1:
+		return b.leadIn, max(b.length, demotionTime)
+	}
+	return b.leadIn, b.length
 }
 
 // measure makes one run on the throttled disks.
 func (c *cloudCluster) measure(row cloudRow) (cloudFigures, error) {
-	length := c.bench.length
-	if row.brokers > 1 {
-		length = max(length, demotionTime)
-	}
+	leadIn, length := c.bench.timesOf(row)
 	if err := errors.Join(c.bench.ballast.fill(), c.onDisks((*clouddisk.Disk).Throttle)); err != nil {
 		return nil, err
 	}
@@ -127,11 +155,10 @@ func (c *cloudCluster) measure(row cloudRow) (cloudFigures, error) {
 	if err != nil {
 		return nil, err
 	}
-	pause(c.bench.leadIn)
+	pause(leadIn)
 	before, beforeErr := c.sample(l)
 	pause(length)
 	after, afterErr := c.sample(l)
-	l.isStopping.Store(true)
 	if err := errors.Join(beforeErr, afterErr, c.onDisks((*clouddisk.Disk).Unthrottle), l.stop(), c.settle()); err != nil {
 		return nil, err
 	}
@@ -146,26 +173,37 @@ func (c *cloudCluster) measure(row cloudRow) (cloudFigures, error) {
 	return f, errors.Join(settledErr, demotionsErr)
 }
 
+// loadFigures returns what happened between two samples, apart from the disks.
+func loadFigures(before, after cloudSample) cloudFigures {
+	seconds, ticks := after.at.Sub(before.at).Seconds(), after.machine.all-before.machine.all
+	f := cloudFigures{
+		producedRate: float64(after.producedBytes-before.producedBytes) / 1e6 / seconds,
+		brokerCPU:    100 * (after.cpuSeconds - before.cpuSeconds) / seconds,
+		idleCPU:      100 * float64(runtime.NumCPU()) * (after.machine.idle - before.machine.idle) / ticks,
+		stolenCPU:    100 * (after.machine.stolen - before.machine.stolen) / ticks,
+	}
+	if latencies := after.latencies[len(before.latencies):]; len(latencies) > 0 {
+		var percentiles result
+		percentiles.setPercentiles(latencies)
+		f[medianLatency], f[tailLatency] = percentiles.P50, percentiles.P99
+	}
+	return f
+}
+
 // figures returns what happened between two samples.
 func (r cloudRow) figures(before, after cloudSample, speed clouddisk.Speed) cloudFigures {
 	seconds := after.at.Sub(before.at).Seconds()
 	producedMB := float64(after.producedBytes-before.producedBytes) / 1e6
 	consumedMB := float64(after.consumedBytes-before.consumedBytes) / 1e6
-	latencies := after.latencies[len(before.latencies):]
-	f := cloudFigures{
-		producedRate: producedMB / seconds,
-		diskShare:    100 * (producedMB + consumedMB) / seconds / speed.MBPerSecond,
-		requestRate:  float64(len(latencies)) / seconds,
-		brokerCPU:    100 * (after.cpuSeconds - before.cpuSeconds) / seconds,
-		stolenCPU:    100 * (after.machine.stolen - before.machine.stolen) / (after.machine.all - before.machine.all),
+	f := loadFigures(before, after)
+	f[diskShare] = 100 * (producedMB + consumedMB) / seconds / speed.MBPerSecond
+	if r.java == nil {
+		f[requestRate] = float64(len(after.latencies)-len(before.latencies)) / seconds
 	}
 	if producedMB > 0 {
 		replicatedMB := producedMB * float64(r.brokers)
 		f[bytesPerByte] = float64(after.WrittenBytes-before.WrittenBytes) / 1e6 / replicatedMB
 		f[iosPerMB] = float64(after.Writes-before.Writes) / replicatedMB
-		var percentiles result
-		percentiles.setPercentiles(latencies)
-		f[medianLatency], f[tailLatency] = percentiles.P50, percentiles.P99
 	}
 	if r.hasConsumer {
 		f[consumedRate] = consumedMB / seconds

@@ -20,6 +20,7 @@ const (
 	medianLatency
 	tailLatency
 	brokerCPU
+	idleCPU
 	leftDirty
 	stolenCPU
 	consumedRate
@@ -38,6 +39,7 @@ var cloudFormats = [cloudColumns]struct{ heading, format string }{
 	medianLatency:  {"p50 ms", "%.1f"},
 	tailLatency:    {"p99 ms", "%.1f"},
 	brokerCPU:      {"broker CPU %", "%.0f"},
+	idleCPU:        {"idle CPU %", "%.0f"},
 	leftDirty:      {"MB left dirty", "%.0f"},
 	stolenCPU:      {"stolen CPU %", "%.0f"},
 	consumedRate:   {"consumed MB/s", "%.1f"},
