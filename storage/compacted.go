@@ -30,10 +30,10 @@ type compactionState struct {
 	fs  vfs.FS
 	dir string
 
-	cleanedTo    atomic.Int64 // as stored
-	cleanedEpoch atomic.Int32 // as in removedFile; it matters only if cleanedTo is past the log's end
-	removedBelow atomic.Int64 // may be above the value in removedFile
-	isShared     atomic.Bool  // removedFile exists
+	cleanedTo    observedInt64 // as stored
+	cleanedEpoch atomic.Int32  // as in removedFile; it matters only if cleanedTo is past the log's end
+	removedBelow observedInt64 // may be above the value in removedFile
+	isShared     atomic.Bool   // removedFile exists
 	// storedRemoved is the offset in removedFile.
 	storedRemoved wire.Offset
 	// keptExpired is past the first expired tombstone or marker that the last cleaning had to keep
@@ -158,7 +158,7 @@ func (c *compactionState) lowerCleaned(o wire.Offset) error {
 			return err
 		}
 	}
-	c.cleanedTo.Store(0)
+	c.cleanedTo.Store(0) // without a cleaned offset, isShared has no effect on what get returns
 	c.isShared.Store(false)
 	return errors.Join(removeIfExists(c.fs, c.dir+"/"+cleanedFile), removeIfExists(c.fs, c.dir+"/"+removedFile))
 }

@@ -39,7 +39,7 @@ type Log struct {
 	parentDir  string
 	segmentDir *segment.Dir // what the segments share, such as the path of their directory
 
-	start   atomic.Int64 // of the records in the files
+	start   observedInt64 // of the records in the files
 	durable atomic.Int64
 	// end is stored after readers can read the bytes below it.
 	end   atomic.Int64
@@ -55,9 +55,11 @@ type Log struct {
 	transactions    transactionTable
 	fault           atomic.Pointer[faultBox]
 	pin             atomic.Pointer[Pin]
-	tier            atomic.Pointer[Tier] // is stored before start rises to its end
+	tier            observedPointer[Tier] // is stored before start rises to its end
 	remote          atomic.Pointer[Remote]
 	liveProducers   atomic.Pointer[logcopy.LiveProducers] // is stored with mu held, and says nothing from end on
+
+	changes changeSignal
 
 	// Each of these parts says which lock guards its fields.
 	syncer    syncer

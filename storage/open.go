@@ -44,6 +44,7 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	l.suspect = suspectMark{log: l, damagedAt: noOffset}
 	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, AddsChecksums: c.AddsChecksums, FindAborted: func(s *segment.Segment) ([]segment.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
 	l.compacted.fs, l.compacted.dir, l.epochEnds = c.FS, c.Dir, l.EpochEndOffset
+	l.observe()
 	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
 	l.mu.options = o
 	l.mu.tierMark = c.Kept.Tier

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -16,7 +15,7 @@ type suspectMark struct {
 
 	// A replica is suspect if it may lack acknowledged records. suspicion is the reason; nil: the
 	// replica is not suspect. The pointer is changed under Log.mu.
-	suspicion atomic.Pointer[string]
+	suspicion observedPointer[string]
 
 	// The fields from here on are guarded by Log.mu.
 

@@ -119,6 +119,7 @@ func (l *Log) cutLocked(i int, at segment.Boundary, indexFrom wire.Offset, names
 	l.setSegments(slices.Clone(segments[:i+1]))
 	l.bytes.Add(at.Position - s.Size())
 	l.end.Store(int64(at.Offset))
+	defer l.changes.send() // when the epochs are cut too
 	s.firstBatchMaxTimestamp = unread
 	if err := s.Cut(at); err != nil {
 		return err
@@ -220,6 +221,7 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) e
 	}
 	l.setSegments(nil)
 	l.end.Store(int64(offset))
+	defer l.changes.send() // when the epochs are gone too
 	l.start.Store(int64(offset))
 	hadTier := l.tier.Swap(nil) != nil
 	l.durable.Store(int64(offset))
