@@ -47,6 +47,8 @@
 //     without it, as long as two others are in sync, and at least the minimum (slow.go).
 //   - The controller plans another leader: acks=1 also waits for that broker, and the leader confirms
 //     with a proposal that it has every acknowledged record (transfer.go).
+//   - Nothing is written to a partition: fetches skip it, for as long as [View.MayPark] says that they
+//     would change nothing.
 //   - A follower's disk hangs: records arrive there and are not synced, so the follower lags and
 //     leaves the ISR.
 //   - A follower has records that the new leader does not have: the follower truncates its log. It

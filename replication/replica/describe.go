@@ -74,6 +74,7 @@ func (p *Partition) Describe() Description {
 		l := p.mu.leader
 		d.Role, d.Leader, d.LeaderEpoch, d.EpochStart = "leader", p.env.Broker, l.Epoch(), l.EpochStart()
 		d.InSync, d.ProposedISR = l.Assigned().InSync, l.ProposedISR()
+		p.countAllSkipsLocked(p.mu.parkedFollowers)
 		for _, f := range l.Followers() {
 			d.Followers = append(d.Followers, describeFollower(f, p))
 		}

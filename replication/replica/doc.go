@@ -26,6 +26,28 @@
 // response are synced. The reporter sends the synced offsets on another connection, since a fetch
 // may be waiting at the leader.
 //
+// # Parking
+//
+// A fetch costs what has changed, and not what its session has. A partition that has nothing for the
+// client is parked ([Session.Park]): fetches skip it until it wakes. One pure rule,
+// [replication.View.MayPark], parks it, and is asked again after each change of what it looks at.
+// No timer or sweep is involved. These are the changes, with the functions that they pass:
+//
+//   - records, the high watermark, the last stable offset, the ISR and all else that a leader knows:
+//     Partition.updateMarksLocked;
+//   - a role, a leader epoch, a deletion or a failed disk: Partition.Lead and Partition.changeRole;
+//   - whatever a follower does with a response, and the topic's settings: Partition.noteChange;
+//   - the log start, a tier, compaction, damage or a truncation: [storage.Log.OnChange];
+//   - the client's position, which its request names: Session.put;
+//   - ACLs, racks, the broker's conditions and the kind of fetch: the handler compares them before
+//     each read, and calls [Session.SetClient].
+//
+// Throttles and quotas wake nothing, since a partition with records to hold back is not parked.
+// When a follower's partition wakes, the leader learns when the session last fetched. So the follower
+// has counted as caught up only while its fetches arrived.
+//
+// A fetcher likewise skips the partitions that have caught up, until one of these changes marks them.
+//
 // # Who may call what
 //
 // Any goroutine may call any exported function. Some callbacks run on the goroutine that moved a

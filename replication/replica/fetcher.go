@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,6 +31,8 @@ type fetcher struct {
 	mu struct { // a leaf lock
 		sync.Mutex
 		partitions map[wire.TopicIDPartition]*Partition
+		// changed has the partitions that were added, removed or changed since the last request.
+		changed map[wire.TopicIDPartition]struct{}
 		// inFlight says that a fetch with this session and epoch is being built or under way. A
 		// partition that is added now is not in that fetch.
 		inFlight bool
@@ -38,6 +42,10 @@ type fetcher struct {
 
 	// Only the fetcher's own goroutine uses the fields below.
 	states map[wire.TopicIDPartition]*fetchState
+	// awake has the states that the next request visits. The others are parked: they have caught up, and
+	// the leader's session has what a request would say of them.
+	awake       []*fetchState
+	parkedUnder requestConditions
 	// toForget lists the partitions that the next request removes from the session.
 	toForget        []wire.TopicIDPartition
 	idleResponses   int // number of responses in a row without partitions; counted up to maxWaitDoublings
@@ -87,6 +95,7 @@ func (f *fetcher) maxWait() time.Duration {
 // fetchState is the state of one partition in the fetcher and its session.
 type fetchState struct {
 	partition *Partition
+	isAwake   bool
 	request   FollowerFetch // the last request
 	maxBytes  int32         // the maximum bytes in the last request
 	inSession bool          // the leader's fetch session has the values of the last request
@@ -104,9 +113,17 @@ type fetchState struct {
 	backoff  time.Duration // the last pause after an error
 }
 
+// requestConditions has what a request says of a parked partition, apart from the partition's own state.
+type requestConditions struct {
+	describesLogs     bool
+	partitionMaxBytes int32
+}
+
 func (f *fetcher) add(p *Partition) {
+	p.fetcher.Store(f)
 	f.mu.Lock()
 	f.mu.partitions[p.ID] = p
+	f.noteChangeLocked(p.ID)
 	inFlight, session, epoch := f.mu.inFlight, f.mu.session, f.mu.epoch
 	f.mu.Unlock()
 	f.signal()
@@ -124,10 +141,53 @@ func (f *fetcher) add(p *Partition) {
 }
 
 func (f *fetcher) remove(p *Partition) {
+	p.fetcher.CompareAndSwap(f, nil)
 	f.mu.Lock()
 	delete(f.mu.partitions, p.ID)
+	f.noteChangeLocked(p.ID)
 	f.mu.Unlock()
 	f.signal()
+}
+
+// noteChange makes the next request visit a partition.
+func (f *fetcher) noteChange(p *Partition) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.noteChangeLocked(p.ID)
+}
+
+func (f *fetcher) noteChangeLocked(key wire.TopicIDPartition) {
+	if f.mu.changed == nil {
+		f.mu.changed = map[wire.TopicIDPartition]struct{}{}
+	}
+	f.mu.changed[key] = struct{}{}
+}
+
+// wakeLocked brings the state of a partition up to date, and ends its parking.
+func (f *fetcher) wakeLocked(key wire.TopicIDPartition) {
+	s, p := f.states[key], f.mu.partitions[key]
+	switch {
+	case p == nil && s == nil:
+		return
+	case p == nil:
+		f.removeFromSession(key, s)
+		delete(f.states, key)
+		s.isAwake = false
+		return
+	case s == nil:
+		s = &fetchState{partition: p, leaderWatermark: -1}
+		f.states[key] = s
+	case s.partition != p:
+		*s = fetchState{partition: p, isAwake: s.isAwake, leaderWatermark: -1, mustLeaveSession: s.inSession || s.mustLeaveSession}
+	}
+	if !s.isAwake {
+		s.isAwake, f.awake = true, append(f.awake, s)
+	}
+}
+
+// dropParked removes the states that are not awake any more from the list.
+func (f *fetcher) dropParked() {
+	f.awake = slices.DeleteFunc(f.awake, func(s *fetchState) bool { return !s.isAwake })
 }
 
 func (f *fetcher) signal() {
@@ -199,7 +259,7 @@ func (f *fetcher) fetchUntilError() error {
 	defer context.AfterFunc(f.owner.ctx, link.Interrupt)()
 	watch := &watchdog{onLate: link.Interrupt}
 	defer watch.stop()
-	f.states, f.toForget, f.idleResponses = map[wire.TopicIDPartition]*fetchState{}, nil, 0
+	f.states, f.awake, f.toForget, f.idleResponses = map[wire.TopicIDPartition]*fetchState{}, nil, nil, 0
 	f.mu.Lock()
 	f.mu.session, f.mu.epoch = 0, 0
 	f.mu.Unlock()
@@ -224,25 +284,26 @@ func (f *fetcher) fetchUntilError() error {
 // nextRequest returns the next request. If no partition is due, it returns nil, and the time until
 // one is due.
 func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue time.Duration) {
-	f.mu.Lock()
-	for key, p := range f.mu.partitions {
-		if s := f.states[key]; s == nil || s.partition != p {
-			f.states[key] = &fetchState{partition: p, leaderWatermark: -1, mustLeaveSession: s != nil && (s.inSession || s.mustLeaveSession)}
-		}
-	}
-	for key, s := range f.states {
-		if f.mu.partitions[key] != s.partition {
-			f.removeFromSession(key, s)
-			delete(f.states, key)
-		}
-	}
-	session, epoch := f.mu.session, f.mu.epoch
-	f.mu.inFlight = true
-	f.mu.Unlock()
 	o, maxWait := f.owner.limits(), f.maxWait()
+	conditions := requestConditions{f.owner.env.describesLogs(), o.PartitionMaxBytes}
+	f.mu.Lock()
+	session, epoch := f.mu.session, f.mu.epoch
+	for key := range f.mu.changed {
+		f.wakeLocked(key)
+	}
+	if epoch == 0 || conditions != f.parkedUnder {
+		for key := range f.mu.partitions {
+			f.wakeLocked(key)
+		}
+	}
+	f.mu.changed, f.mu.inFlight = nil, true // a map that is only cleared would stay as slow as at its largest
+	f.mu.Unlock()
+	f.parkedUnder = conditions
+	f.dropParked()
+	defer f.dropParked()
 	m := &message.FetchRequest{
 		ReplicaID: wire.NoBroker, MaxWaitMs: int32(maxWait.Milliseconds()), MinBytes: 1, MaxBytes: o.MaxBytes, SessionID: session, SessionEpoch: epoch,
-		DescribeLogs: f.owner.env.describesLogs(),
+		DescribeLogs: conditions.describesLogs,
 	}
 	if epoch == 0 {
 		m.MaxWaitMs = 0 // so that the session exists soon: only then can the leader be nudged
@@ -255,10 +316,13 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 		m.MaxBytes, partitionMaxBytes = BucketFetchBytes, BucketFetchBytes
 	}
 	untilDue = time.Hour
-	due := 0
+	due := len(f.states) - len(f.awake) // the parked ones are in the session
 	topics := map[wire.TopicID]int{}
 	var budget requestBudget
-	for key, s := range f.states {
+	first := rand.IntN(len(f.awake) + 1) // so that each partition gets the budget of a throttle in turn
+	for i := range f.awake {
+		s := f.awake[(first+i)%len(f.awake)]
+		key := s.partition.ID
 		if s.mustLeaveSession {
 			s.mustLeaveSession, s.inSession, f.toForget, m.MaxWaitMs = false, false, append(f.toForget, key), 0
 			due++
@@ -289,6 +353,8 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 			continue
 		}
 		due++
+		// Throttles, full disks and damage change without a call of noteChange.
+		s.isAwake = !s.caughtUp || maxBytes != partitionMaxBytes || s.partition.log.Suspect() != ""
 		if s.inSession && s.request == q && s.maxBytes == maxBytes {
 			continue
 		}

@@ -117,6 +117,7 @@ var errBadRecords = errors.New("damaged records from the leader")
 // RecordBytes, FirstBatchStart and FirstBatchLast of the response empty. After an error, the caller
 // may fetch again.
 func (p *Partition) HandleResponse(request FollowerFetch, response replication.Response, records []byte) (replication.ActionKind, error) {
+	defer p.noteChange()
 	records, err := usableBatches(records, request.Epoch, response.Source)
 	if err == nil {
 		err = storage.CheckPlaces(records, request.Offset, response.Source)

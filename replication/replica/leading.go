@@ -116,6 +116,7 @@ func (p *Partition) ReadableFollowers(offset wire.Offset) []replication.Follower
 	if p.mu.leader == nil {
 		return nil
 	}
+	p.countAllSkipsLocked(p.mu.parkedFollowers)
 	return p.mu.leader.ReadableFollowers(offset)
 }
 
@@ -168,6 +169,7 @@ func (p *Partition) LeaderStatus() (s LeaderStatus, ok bool) {
 	if l == nil {
 		return s, false
 	}
+	p.countAllSkipsLocked(p.mu.parkedFollowers)
 	return LeaderStatus{
 		Replicas: l.ReplicaCount(), WantedInSync: l.ReplicaCount() - len(l.Assigned().Adding), InSync: len(l.Assigned().InSync), MinInSync: l.Assigned().MinInSync, Followers: l.Followers(),
 	}, true

@@ -305,6 +305,9 @@ func (m *Manager) WakeFetches() {
 				woken.fetches = append(woken.fetches, f)
 			}
 		}
+		for _, t := range slices.Concat(p.mu.parkedFollowers, p.mu.parkedConsumers) {
+			p.unparkLocked(t, &woken)
+		}
 		p.mu.Unlock()
 		woken.run()
 	}

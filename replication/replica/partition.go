@@ -140,6 +140,10 @@ type Partition struct {
 
 	refusals atomic.Int64 // appends that did not reach the log
 
+	role        atomic.Uint32           // see Role; changes under mu
+	parkedCount atomic.Int32            // of mu.parkedConsumers and mu.parkedFollowers
+	fetcher     atomic.Pointer[fetcher] // that copies to this replica; nil: none does
+
 	// roleLock is read-locked while the log is written as leader or follower, and write-locked
 	// while the role changes. So no goroutine writes in a role that has ended. Only Retire changes
 	// the role without this lock. The lock is taken before mu.
@@ -173,6 +177,8 @@ type Partition struct {
 		watermarkWaits map[*FetchWait]struct{} // consumers' fetches that wait for the high watermark
 		logEndWaits    map[*FetchWait]struct{} // followers' fetches that wait for the log's end
 		notifiedEnd    wire.Offset             // log end at the last notification of logEndWaits
+
+		parkedConsumers, parkedFollowers []*SessionTarget
 	}
 }
 
@@ -208,6 +214,7 @@ func NewPartition(name wire.TopicPartition, id wire.TopicIDPartition, env *Env, 
 	p.watermark.Store(int64(max(log.LocalStart(), min(watermark, log.End()))))
 	p.mu.watermarkWaits, p.mu.logEndWaits = map[*FetchWait]struct{}{}, map[*FetchWait]struct{}{}
 	p.mu.leaderID = wire.NoBroker
+	log.OnChange(p.noteLogChange)
 	return p
 }
 
@@ -229,6 +236,7 @@ func (p *Partition) Configure(s Settings) {
 	}
 	p.mu.Unlock()
 	woken.run()
+	p.noteChange()
 	// If the durability has changed to fsync, the leader needs a report of the synced offset.
 	// Before the change, it got no reports.
 	if following {
@@ -259,6 +267,7 @@ func (p *Partition) Lead(a replication.Assignment) {
 	if p.mu.leader == nil {
 		p.mu.leaderships++
 	}
+	p.role.Add(1)
 	p.mu.follower, p.mu.leaderID = nil, wire.NoBroker
 	p.mu.tierWait = nil
 	p.mu.leader = replication.NewLeader(replication.LeaderConfig{
@@ -349,6 +358,7 @@ func (p *Partition) changeRole(f *replication.Follower, leader wire.BrokerID, co
 	if p.mu.retired != wire.ErrNone {
 		f, leader, code = nil, wire.NoBroker, p.mu.retired
 	}
+	p.role.Add(1)
 	p.mu.leader, p.mu.follower, p.mu.leaderID = nil, f, leader
 	p.mu.tierWait = nil
 	if retire {
@@ -370,6 +380,7 @@ func (p *Partition) endWaitsLocked(code wire.ErrorCode) wakeups {
 		}
 		clear(set)
 	}
+	p.wakeParkedLocked(&woken)
 	return woken
 }
 
@@ -409,6 +420,10 @@ func (p *Partition) CheckLeads(epoch wire.LeaderEpoch) wire.ErrorCode {
 func (p *Partition) CheckServesReads(epoch wire.LeaderEpoch) wire.ErrorCode {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.checkServesReadsLocked(epoch)
+}
+
+func (p *Partition) checkServesReadsLocked(epoch wire.LeaderEpoch) wire.ErrorCode {
 	f := p.mu.follower
 	if p.mu.retired != wire.ErrNone || f == nil {
 		_, code := p.checkLeaderEpochLocked(epoch)
@@ -498,7 +513,7 @@ func (p *Partition) updateMarksLocked() wakeups {
 	durable := p.log.Durable()
 	own := replication.Marks{End: p.log.End(), Durable: durable}
 	l.SetOwnMarks(now, own)
-	woken := wakeups{partition: p, proposal: l.Propose(now)}
+	woken := wakeups{partition: p}
 	if own.End != p.mu.notifiedEnd {
 		p.mu.notifiedEnd = own.End
 		for f := range p.mu.logEndWaits {
@@ -515,6 +530,8 @@ func (p *Partition) updateMarksLocked() wakeups {
 			woken.fetches = append(woken.fetches, f)
 		}
 	}
+	p.wakeParkedLocked(&woken) // first, since it tells the leader until when parked followers have fetched
+	woken.proposal = l.Propose(now)
 	if len(p.mu.outcomeWaits) > 0 {
 		woken.produces = p.takeProducesLocked(func(w outcomeWait) bool {
 			switch w.mark {

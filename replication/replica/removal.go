@@ -30,7 +30,11 @@ func (p *Partition) AdvanceRemoval() {
 
 // LimitRemoval makes this replica, while it leads, not raise the offset below which tombstones and markers
 // may be removed past an offset. It is for a copy that is no replica. -1 ends the limit.
-func (p *Partition) LimitRemoval(o wire.Offset) { p.removalLimit.Store(int64(o) + 1) }
+func (p *Partition) LimitRemoval(o wire.Offset) {
+	if p.removalLimit.Swap(int64(o)+1) != int64(o)+1 {
+		p.noteChange()
+	}
+}
 
 func (p *Partition) advanceRemovalLocked() {
 	if l := p.mu.leader; l != nil && p.env.describesLogs() {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"container/list"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -38,13 +37,18 @@ type SessionTarget struct {
 	FetchTarget
 	SentHighWatermark wire.Offset
 	SentLogStart      wire.Offset
-	Failed            bool          // the last response had an error for this partition, so the next one must include it
-	sent              bool          // a response in the present leader epoch has included this partition
-	element           *list.Element // the element of Session.order with this target
+	Failed            bool // the last response had an error for this partition, so the next one must include it
+	sent              bool // a response in the present leader epoch has included this partition
+
+	session   *Session
+	turn      int64 // targets are read in this order; those that had records most recently are last
+	isSkipped bool  // the target was parked, and Session.Targets has not seen it wake
+	isDropped bool  // the target has left the session
+	parked    parkedTarget
 }
 
 // Session is an incremental fetch session (KIP-227). Requests and responses contain only the
-// partitions that have changed.
+// partitions that have changed, and a fetch reads only those that are not parked (see [Session.Park]).
 //
 // One fetch at a time uses a session, from [Sessions.Open] until [Session.Release], and needs no
 // lock meanwhile.
@@ -59,11 +63,19 @@ type Session struct {
 	// records for a response through the bucket.
 	CrossesRacks  bool
 	CollectsUntil time.Time
+	// Conditions is for the fetches. They keep here under which conditions they have parked targets.
+	Conditions any
+
+	client  SessionClient
+	parking sessionParking
+	// isForgotten says that the cache has removed the session. It is guarded by parking.
+	isForgotten bool
 
 	countedTargets int   // how many targets of this session are in the total that Sessions keeps; guarded by Sessions.mu
 	epoch          int32 // the session epoch that the next request must have
 	targets        map[targetKey]*SessionTarget
-	order          *list.List // of *SessionTarget, in the order in which to read them; those that had records most recently are at the end
+	awake          []*SessionTarget // the last result of Targets, and the targets that were added since
+	lastTurn       int64
 	// usedUntil is the time up to which the session counts as used. For the fetch that opens the
 	// session, this is the beginning of the fetch. For later fetches, SessionFetch.Wait is added.
 	// usedUntil is guarded by Sessions.mu.
@@ -72,15 +84,26 @@ type Session struct {
 
 // Release ends the use of the session by a fetch. It must be called before the response is sent,
 // since the client may send the next fetch as soon as it has the response.
-func (s *Session) Release() { s.busy.Store(false) }
+func (s *Session) Release() {
+	s.parking.Lock()
+	defer s.parking.Unlock()
+	s.parking.wait = nil
+	s.busy.Store(false)
+	s.leavePartitionsLocked()
+}
 
-// Targets returns the session's partitions, in the order in which to read them.
-func (s *Session) Targets() []*SessionTarget {
-	out := make([]*SessionTarget, 0, s.order.Len())
-	for e := s.order.Front(); e != nil; e = e.Next() {
-		out = append(out, e.Value.(*SessionTarget))
+// leavePartitionsLocked wakes the targets of a session that no fetch will use again. Otherwise idle
+// partitions would keep it in memory.
+func (s *Session) leavePartitionsLocked() {
+	if s.isForgotten && !s.busy.Load() && s.parking.parked > 0 {
+		go s.wakeAll() // the caller may hold the lock of the cache
 	}
-	return out
+}
+
+// putLast makes a target the last one to be read.
+func (s *Session) putLast(t *SessionTarget) {
+	s.lastTurn++
+	t.turn = s.lastTurn
 }
 
 // NoteResult stores what the response has for a partition, and reports whether the response must
@@ -90,8 +113,8 @@ func (s *Session) Targets() []*SessionTarget {
 func (s *Session) NoteResult(t *SessionTarget, records int, failed bool, highWatermark, logStart wire.Offset) bool {
 	changed := !t.sent || records > 0 || failed || t.Failed || t.SentHighWatermark != highWatermark || t.SentLogStart != logStart
 	t.sent, t.Failed, t.SentHighWatermark, t.SentLogStart = true, failed, highWatermark, logStart
-	if records > 0 && t.element != nil {
-		s.order.MoveToBack(t.element)
+	if records > 0 {
+		s.putLast(t)
 	}
 	return changed
 }
@@ -115,20 +138,23 @@ func (t *SessionTarget) WatermarkMoved(highWatermark wire.Offset) bool {
 func (s *Session) put(t FetchTarget) {
 	k := t.key()
 	if old := s.targets[k]; old != nil {
+		s.wake(old)
 		// In another leader epoch a follower must get a response before it knows that its log
 		// agrees with the leader's.
 		old.sent = old.sent && old.LeaderEpoch == t.LeaderEpoch
 		old.FetchTarget = t
 		return
 	}
-	st := &SessionTarget{FetchTarget: t, SentHighWatermark: -1, SentLogStart: -1}
-	st.element = s.order.PushBack(st)
+	st := &SessionTarget{FetchTarget: t, SentHighWatermark: -1, SentLogStart: -1, session: s}
+	s.putLast(st)
+	s.awake = append(s.awake, st)
 	s.targets[k] = st
 }
 
 func (s *Session) drop(k targetKey) {
 	if t := s.targets[k]; t != nil {
-		s.order.Remove(t.element)
+		s.wake(t)
+		t.isDropped = true
 		delete(s.targets, k)
 	}
 }
@@ -268,7 +294,7 @@ func (c *Sessions) recountTargets(s *Session) {
 }
 
 func newSession(f SessionFetch) *Session {
-	s := &Session{byID: f.ByID, owner: f.Owner, targets: make(map[targetKey]*SessionTarget, len(f.Targets)), order: list.New()}
+	s := &Session{byID: f.ByID, owner: f.Owner, targets: make(map[targetKey]*SessionTarget, len(f.Targets))}
 	for _, t := range f.Targets {
 		s.put(t)
 	}
@@ -299,6 +325,10 @@ func (c *Sessions) forgetLocked(id int32) {
 	if s := c.sessions[id]; s != nil {
 		delete(c.sessions, id)
 		c.countLocked(s, 0)
+		s.parking.Lock()
+		defer s.parking.Unlock()
+		s.isForgotten = true
+		s.leavePartitionsLocked()
 	}
 }
 

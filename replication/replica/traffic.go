@@ -71,6 +71,12 @@ func (m *Manager) endTrafficLocked(topic wire.TopicID) {
 // since this broker may learn of a deletion only from a whole image of the metadata. Delete is then
 // called only for topics that still have replicas on this broker.
 func (m *Manager) Traffic(topicExists func(wire.TopicID) bool) (topics map[wire.TopicID]*Traffic, total *Traffic) {
+	for _, p := range m.All() {
+		p.mu.Lock()
+		p.countAllSkipsLocked(p.mu.parkedFollowers)
+		p.countAllSkipsLocked(p.mu.parkedConsumers)
+		p.mu.Unlock()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	topics, total = make(map[wire.TopicID]*Traffic, len(m.traffic)), &Traffic{}

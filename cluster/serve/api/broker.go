@@ -92,6 +92,7 @@ type Broker struct {
 	CatchUp func(context.Context) error
 
 	isStopping   atomic.Bool   // StopWaiting was called
+	neverParks   bool          // only the test that compares parking with full scans sets it
 	grace        lazyContext   // ends stopGrace after StopWaiting
 	liveSettings settings.Live // Settings and the metadata, parsed; see settingsIn
 	renewals     keyRenewals

@@ -43,6 +43,14 @@ const testBrokerID wire.BrokerID = 1
 
 func newTestBroker(t testing.TB) *testBroker {
 	t.Helper()
+	b := newUnservedBroker(t, replica.Options{Env: *replica.NewSingleBrokerEnv(testBrokerID)})
+	b.serve()
+	return b
+}
+
+// newUnservedBroker returns a broker without a listener. It sets the log in the options.
+func newUnservedBroker(t testing.TB, o replica.Options) *testBroker {
+	t.Helper()
 	b := &testBroker{t: t, metadata: feed.NewLocalCopy(feed.Options{})}
 	t.Cleanup(b.metadata.Close)
 	log := slog.New(slog.DiscardHandler)
@@ -60,7 +68,8 @@ func newTestBroker(t testing.TB) *testBroker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := s.Manage(replica.Options{Env: *replica.NewSingleBrokerEnv(testBrokerID), Log: log})
+	o.Log = log
+	m := s.Manage(o)
 	always := func() bool { return true }
 	b.Broker = &Broker{
 		ID: testBrokerID, Log: log, Controller: lifecycle.NewController(q, nil), Settings: control.Settings{Broker: testBrokerID}, Partitions: m,
@@ -68,7 +77,6 @@ func newTestBroker(t testing.TB) *testBroker {
 		Quotas: NewQuotas(), Now: time.Now, Alive: always, MayServeReads: always, CatchUp: func(context.Context) error { return nil },
 	}
 	b.change(&metadata.Cluster{ID: "c"})
-	b.serve()
 	t.Cleanup(func() {
 		m.Close()
 		if err := s.Close(); err != nil {

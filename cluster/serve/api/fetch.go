@@ -87,7 +87,6 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 		f.firstTarget = rand.IntN(1 << 20)
 	}
 	f.minBytes = min(int(m.MinBytes), f.maxBytes)
-	f.targets = session.Targets()
 	f.read()
 	if f.respondNow && f.follower == wire.NoBroker {
 		f.confirmOffsetErrors()
@@ -96,7 +95,7 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 	if f.awaitsBucket && f.bytes == 0 {
 		wait, f.minBytes = max(wait, remoteWait), max(f.minBytes, 1)
 	}
-	if wait <= 0 || f.available >= f.minBytes || f.respondNow || len(f.targets) == 0 || b.isStopping.Load() {
+	if wait <= 0 || f.available >= f.minBytes || f.respondNow || session.Len() == 0 || b.isStopping.Load() {
 		f.reply()
 		return
 	}
@@ -153,20 +152,17 @@ type fetch struct {
 	follower      wire.BrokerID    // the broker that fetches; NoBroker: a consumer fetches
 	followerEpoch wire.BrokerEpoch // the broker epoch of the follower
 	sessionEpoch  int32
-	rack          string // the consumer's rack, to find a replica near it; "": none is looked for
-	hasReadOnce   bool   // read was called before, so noteFollower has done its work
-	// isLeadershipDoubtful is true for a consumer's fetch if the metadata of this broker may be too
-	// old to serve it: other brokers may lead the requested partitions by now. See
-	// [Broker.MayServeReads].
-	isLeadershipDoubtful bool
-	deadline             time.Time
-	session              *replica.Session
-	isFullFetch          bool // the response must include every target
-	minBytes             int
-	maxBytes             int
-	isOverQuota          bool // the consumer has to wait, and gets no records; see limitByQuota
-	targets              []*replica.SessionTarget
-	firstTarget          int // index of the target that is read first, modulo the number of targets
+	rack          string         // the consumer's rack, to find a replica near it; "": none is looked for
+	hasReadOnce   bool           // read was called before, so noteFollower has done its work
+	conditions    readConditions // of the present read
+	deadline      time.Time
+	session       *replica.Session
+	isFullFetch   bool // the response must include every target
+	minBytes      int
+	maxBytes      int
+	isOverQuota   bool                     // the consumer has to wait, and gets no records; see limitByQuota
+	targets       []*replica.SessionTarget // those of the session that were not parked before the present read
+	firstTarget   int                      // index of the target that is read first, modulo the number of targets
 
 	crossRackBytes *atomic.Int64 // counts the records; nil: they stay in the rack
 	bucket         *bucketRead   // nil: the response does not go through the bucket
@@ -221,6 +217,8 @@ func (f *fetch) checkTopic(t *replica.FetchTarget) wire.ErrorCode {
 // fetched is the result of reading one target.
 type fetched struct {
 	partition        *replica.Partition // nil: no replica here
+	role             uint32             // of the partition, before the read
+	isParked         bool               // the read has parked the target
 	code             wire.ErrorCode
 	highWatermark    wire.Offset
 	lastStable       wire.Offset
@@ -242,15 +240,17 @@ type fetched struct {
 	isHeldBack       bool          // the throttle allows nothing at the moment, or the records are collected for the bucket
 }
 
-// read reads all targets. After a wait it is called again, and replaces the results.
+// isUnusual reports whether the result has an error, a divergence or another replica to fetch from.
+func (o *fetched) isUnusual() bool {
+	return o.code != wire.ErrNone || o.isDiverging || o.preferredReplica != wire.NoBroker
+}
+
+// read reads the targets that are not parked. After a wait it is called again, and replaces the results.
 func (f *fetch) read() {
 	f.releaseRecords()
-	if f.results == nil {
-		f.results = make([]fetched, len(f.targets))
-	}
+	f.findTargets()
 	f.bytes, f.available, f.respondNow, f.throttledBytes, f.isHeldBack = 0, 0, false, 0, false
 	f.descriptions, f.awaitsBucket = f.descriptions[:0], false
-	f.isLeadershipDoubtful = f.follower == wire.NoBroker && !f.broker.MayServeReads()
 	if f.broker.Authorizer != nil && f.follower == wire.NoBroker {
 		f.topicCodes = map[fetchedTopic]wire.ErrorCode{}
 	}
@@ -278,6 +278,7 @@ func (f *fetch) read() {
 			// may read from followers, a follower must also get a new high watermark at once.
 			f.respondNow = f.respondNow || o.code == wire.ErrNone && (f.session.NeverSent(t) || t.StartMoved(o.logStart) || f.broker.fetchesByRack() && t.WatermarkMoved(o.highWatermark))
 		}
+		f.park(o, t)
 		f.bytes += o.size
 		f.available += o.available
 		if o.isThrottled {
@@ -289,11 +290,11 @@ func (f *fetch) read() {
 			refused++
 		case o.isReferredBack:
 			// The fetch waits as usual, since the leader may not know better yet, and name this broker again.
-		case o.code != wire.ErrNone || o.isDiverging || o.preferredReplica != wire.NoBroker:
+		case o.isUnusual():
 			f.respondNow = true
 		}
 	}
-	f.respondNow = f.respondNow || refused == len(f.targets)
+	f.respondNow = f.respondNow || refused == f.session.Len()
 	f.hasReadOnce = true
 }
 
@@ -333,6 +334,7 @@ func (f *fetch) readTarget(o *fetched, t *replica.FetchTarget) {
 		return
 	}
 	p := o.partition
+	o.role = p.Role()
 	if !f.hasReadOnce {
 		p.Traffic().Fetches.Add(1)
 	}
@@ -477,7 +479,7 @@ const firstVersionReadingFollowers = 11
 // checkServing returns ErrNone if the replica on this broker may serve this fetch, in the leader
 // epoch that the client expects.
 func (f *fetch) checkServing(p *replica.Partition, epoch wire.LeaderEpoch) wire.ErrorCode {
-	if f.isLeadershipDoubtful && p.CheckLeads(epoch) == wire.ErrNone {
+	if f.conditions.isLeadershipDoubtful && p.CheckLeads(epoch) == wire.ErrNone {
 		return wire.ErrNotLeaderOrFollower
 	}
 	if f.follower == wire.NoBroker && f.version >= firstVersionReadingFollowers {
@@ -497,7 +499,7 @@ func (f *fetch) releaseRecords() {
 	}
 }
 
-// maxTargetsOnWaker is how many partitions a fetch can have at most if the goroutine that ends its
+// maxTargetsOnWaker is how many partitions a fetch can have at most, without the parked ones, if the goroutine that ends its
 // wait also reads the partitions. A larger fetch is read on a goroutine of its own.
 const maxTargetsOnWaker = 8
 
@@ -527,11 +529,18 @@ func (f *fetch) startWait() (waits, cancelled bool) {
 	mayRunOnWaker := f.version >= firstVersionOfFormat2 && f.minBytes <= 1 && len(f.targets) <= maxTargetsOnWaker && !f.isHeldBack && !f.awaitsBucket
 	w = replica.NewFetchWait(mayRunOnWaker, func() {
 		stop()
+		if mayRunOnWaker && f.session.Len() > maxTargetsOnWaker && !f.checkConditions() {
+			go f.resume(w.Cancelled()) // it will read all targets
+			return
+		}
 		f.resume(w.Cancelled())
 	})
+	if f.bucket == nil || !f.bucket.isCollecting { // otherwise new records wait for the timeout anyway
+		w.WatchParked(f.session)
+	}
 	for i, t := range f.targets {
 		switch p := f.results[i].partition; {
-		case p == nil:
+		case p == nil, f.results[i].isParked:
 		case f.follower != wire.NoBroker:
 			// If the throttle holds back records of a partition, they are there already, and
 			// WatchEnd would end the wait at once.

@@ -108,7 +108,10 @@ func (f *fetch) targetsToReport() []int {
 	reported := make([]int, 0, len(f.targets))
 	for i, t := range f.targets {
 		o := &f.results[i]
-		if f.session.NoteResult(t, o.size, o.code != wire.ErrNone || o.isDiverging || o.preferredReplica != wire.NoBroker, o.highWatermark, o.logStart) || f.isFullFetch || len(o.description) > 0 {
+		if o.isParked {
+			continue
+		}
+		if f.session.NoteResult(t, o.size, o.isUnusual(), o.highWatermark, o.logStart) || f.isFullFetch || len(o.description) > 0 {
 			reported = append(reported, i)
 		}
 	}

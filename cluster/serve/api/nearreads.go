@@ -18,21 +18,14 @@ import (
 // RackAwareReplicaSelector).
 func (f *fetch) nearestReplica(p *replica.Partition, offset wire.Offset) wire.BrokerID {
 	// Without a controller no broker has a session, and each follower would send the consumer back.
-	if !f.broker.Alive() {
+	if !f.conditions.isAlive || !f.hasNearFollower(p) {
 		return wire.NoBroker
 	}
 	image := f.broker.Controller.Image()
-	if own := image.Broker(f.broker.ID); own != nil && own.Rack != nil && *own.Rack == f.rack {
-		return wire.NoBroker
-	}
 	var best replication.FollowerStatus
 	found := wire.NoBroker
 	for _, r := range p.ReadableFollowers(offset) {
-		b := image.Broker(r.Broker)
-		if !servesNearby(image, p.ID, r.Broker) {
-			continue
-		}
-		if b.Rack == nil || *b.Rack != f.rack || len(nodeEndpoints(image, f.request.Listener(), []wire.BrokerID{r.Broker})) == 0 {
+		if !f.isNear(image, p, r.Broker) {
 			continue
 		}
 		if found == wire.NoBroker || r.Marks.End > best.Marks.End || r.Marks.End == best.Marks.End && r.LastCaughtUp >= best.LastCaughtUp {
@@ -40,6 +33,28 @@ func (f *fetch) nearestReplica(p *replica.Partition, offset wire.Offset) wire.Br
 		}
 	}
 	return found
+}
+
+// hasNearFollower reports whether the metadata has a replica that is nearer to the consumer than this broker.
+func (f *fetch) hasNearFollower(p *replica.Partition) bool {
+	image := f.broker.Controller.Image()
+	if own := image.Broker(f.broker.ID); own != nil && own.Rack != nil && *own.Rack == f.rack {
+		return false
+	}
+	t := image.TopicByID(p.ID.Topic)
+	if t == nil || int(p.ID.Partition) >= len(t.Partitions) {
+		return false
+	}
+	return slices.ContainsFunc(t.Partitions[p.ID.Partition].ISR, func(id wire.BrokerID) bool { return f.isNear(image, p, id) })
+}
+
+// isNear reports whether the metadata lets a follower serve the consumer, which is in its rack.
+func (f *fetch) isNear(image *metadata.Image, p *replica.Partition, follower wire.BrokerID) bool {
+	b := image.Broker(follower)
+	if b == nil || b.Rack == nil || *b.Rack != f.rack || !servesNearby(image, p.ID, follower) {
+		return false
+	}
+	return len(nodeEndpoints(image, f.request.Listener(), []wire.BrokerID{follower})) > 0
 }
 
 // servesNearby reports whether the metadata lets a follower serve the consumers in its rack. Leaders
@@ -70,7 +85,7 @@ func (f *fetch) referToLeader(o *fetched) {
 	if own := image.Broker(f.broker.ID); own == nil || own.Rack == nil || *own.Rack != f.rack {
 		return
 	}
-	if !isRefused && f.broker.Alive() && servesNearby(image, p.ID, f.broker.ID) {
+	if !isRefused && f.conditions.isAlive && servesNearby(image, p.ID, f.broker.ID) {
 		return
 	}
 	o.code, o.preferredReplica, o.isReferredBack = wire.ErrNone, leader, true
