@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage/base/platform"
 	"github.com/kraftgo/kraftgo/storage/segment"
+	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -64,6 +65,7 @@ func (s *Slice) ReadAt(b []byte, offset int64) (int, error) {
 	if len(b) == 0 { // an empty Slice has no file
 		return 0, nil
 	}
+	vfs.AwaitTurn(s.found.File.File, s.found.Position+offset, int64(len(b)))
 	n, err := s.found.File.ReadAt(b, s.found.Position+offset)
 	if n == len(b) {
 		return n, nil
@@ -96,8 +98,8 @@ func (s *Slice) copyTo(write func([]byte) error) (done int64, err error) {
 	defer copyBuffers.Put(pooled)
 	for done < s.found.Size {
 		b := (*pooled)[:min(int64(len(*pooled)), s.found.Size-done)]
-		if n, err := s.found.File.ReadAt(b, s.found.Position+done); n < len(b) {
-			return done, s.readError(err)
+		if _, err := s.ReadAt(b, done); err != nil {
+			return done, err
 		}
 		if err := write(b); err != nil {
 			return done, err
@@ -120,6 +122,7 @@ func (s *Slice) SendTo(conn syscall.RawConn) (done int64, err error) {
 		return s.copyTo(func(b []byte) error { return writeSocket(conn, b) })
 	}
 	offset := s.found.Position
+	vfs.AwaitTurn(s.found.File.File, offset, s.found.Size)
 	var sendErr error
 	err = conn.Write(func(fd uintptr) bool {
 		for done < s.found.Size {

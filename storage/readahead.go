@@ -1,20 +1,12 @@
 package storage
 
 import (
-	"sync/atomic"
-
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
 // For smaller reads, what the kernel reads ahead by itself is enough.
 const minReadAheadBytes, maxReadAheadBytes = 256 << 10, 8 << 20
-
-// maxLoaders limits the goroutines of the process that read ahead, since each occupies a thread
-// while the disk works.
-const maxLoaders = 4
-
-var loaders atomic.Int32
 
 // readAhead makes the kernel read what a reader that is behind will want after its next read. The
 // disk then works while the reader is busy with the range, and the read after it does not wait.
@@ -30,15 +22,6 @@ func readAhead(r segment.Range) {
 
 // startLoader brings a range of a file into the page cache, and does not wait for it.
 func startLoader(file *segment.File, from, bytes int64) {
-	if loaders.Add(1) > maxLoaders { // many readers are behind, or a disk hangs
-		loaders.Add(-1)
-		vfs.StartRead(file.File, from, bytes)
-		return
-	}
 	file.Acquire() // cannot fail, since the caller uses the file
-	go func() {
-		defer loaders.Add(-1)
-		defer file.Release()
-		vfs.LoadCache(file.File, from, bytes)
-	}()
+	vfs.LoadAhead(file.File, from, bytes, file.Release)
 }

@@ -21,9 +21,14 @@ func TestReadingAheadLoadsTheRangeAndThenClosesTheFile(t *testing.T) {
 	if !platform.IsLinux {
 		t.Skip("needs Linux, for reading ahead")
 	}
+	t.Run("on an idle disk", func(t *testing.T) { testReadingAhead(t, vfs.OS) })
+	t.Run("after a sync", func(t *testing.T) { testReadingAhead(t, vfs.Watch(vfs.OS)) })
+}
+
+func testReadingAhead(t *testing.T, fsys vfs.FS) {
 	const size = 1 << 20
 	name := t.TempDir() + "/segment"
-	f, err := vfs.OS.Create(name)
+	f, err := fsys.Create(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,20 +46,30 @@ func TestReadingAheadLoadsTheRangeAndThenClosesTheFile(t *testing.T) {
 
 	startLoader(file, 2*size, size)
 	file.Release()
-	wait.Until(t, "no loader runs", func() bool { return loaders.Load() == 0 })
-	if file.Acquire() {
-		t.Error("the file is still open")
+	awaitClosed(t, file)
+	for _, at := range []int{0, size - unix.Getpagesize()} {
+		var page byte
+		if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&ahead[at])), 1, uintptr(unsafe.Pointer(&page))); errno != 0 || page&1 == 0 {
+			t.Errorf("byte %d of the range is not in the page cache (error %d)", at, errno)
+		}
 	}
-	var firstPage byte
-	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&ahead[0])), 1, uintptr(unsafe.Pointer(&firstPage))); errno != 0 || firstPage&1 == 0 {
-		t.Errorf("the range is not in the page cache (error %d)", errno)
-	}
+}
+
+func awaitClosed(t *testing.T, file *segment.File) {
+	t.Helper()
+	wait.Until(t, "the file is closed", func() bool {
+		isOpen := file.Acquire()
+		if isOpen {
+			file.Release()
+		}
+		return !isOpen
+	})
 }
 
 // Records go while more cold readers than loaders are at them. Each reader gets its own bytes, or an
 // error if they were truncated, and no file stays open.
 func TestColdReadsBesideDeletionAndTruncation(t *testing.T) {
-	const batches, readers, cutAt = 2*maxLoaders + 2, 2 * maxLoaders, 3
+	const batches, readers, cutAt = 10, 8, 3
 	for name, c := range map[string]struct {
 		remove   func(*Log) error
 		readable int // so many of the readers keep their records
@@ -88,10 +103,7 @@ func TestColdReadsBesideDeletionAndTruncation(t *testing.T) {
 					t.Errorf("reader %d of a truncated batch got the error %v, want an unexpected EOF", i, err)
 				}
 			}
-			wait.Until(t, "no loader runs", func() bool { return loaders.Load() == 0 })
-			if file.Acquire() {
-				t.Error("the file is still open")
-			}
+			awaitClosed(t, file)
 		})
 	}
 }
@@ -99,7 +111,7 @@ func TestColdReadsBesideDeletionAndTruncation(t *testing.T) {
 // coldLog returns a synced log of real files with batches of equal size, and its bytes.
 func coldLog(t *testing.T, batches int) (*Log, []byte) {
 	t.Helper()
-	c := testConfig(vfs.OS, &testKeeper{})
+	c := testConfig(vfs.Watch(vfs.OS), &testKeeper{}) // after the sync, reads wait for their turn
 	c.Dir = t.TempDir() + "/t-0"
 	l, _, err := Open(c, Options{})
 	if err != nil {

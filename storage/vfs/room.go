@@ -80,6 +80,8 @@ func (f *roomFile) writeSync(b []byte, at int64) error { return WriteSync(f.File
 
 func (f *roomFile) descriptor() (int, bool) { return Descriptor(f.File) }
 
+func (f *roomFile) coldReads() *coldReads { return coldReadsOf(f.File) }
+
 func (f *roomFile) dropCache() { DropCache(f.File) }
 
 // Allocate makes a file that ends at `from` end at `to`, and gives it the blocks for that.

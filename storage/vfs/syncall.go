@@ -79,6 +79,8 @@ func (f *deferredSyncFile) writeSync(b []byte, at int64) error { return WriteSyn
 
 func (f *deferredSyncFile) descriptor() (int, bool) { return Descriptor(f.File) }
 
+func (f *deferredSyncFile) coldReads() *coldReads { return coldReadsOf(f.File) }
+
 func (f *deferredSyncFile) dropCache() { DropCache(f.File) }
 
 // osAllSyncer calls syncfs(2).

@@ -5,8 +5,6 @@ import (
 	"iter"
 	"sync/atomic"
 	"time"
-
-	"github.com/kraftgo/kraftgo/storage/base/spareprocs"
 )
 
 // Watched is a file system that can detect that its disk hangs. A disk hangs if one of these is
@@ -20,9 +18,10 @@ import (
 //   - Only reads are in progress, and none of them ends.
 type Watched struct {
 	FS
-	changes, reads         operations
-	writes, syncs, probes  operations   // the writes and syncs are changes too
-	syncTime, writtenBytes atomic.Int64 // see Activity
+	changes, reads        operations
+	writes, syncs, probes operations   // the writes and syncs are changes too
+	syncTime              atomic.Int64 // see Activity
+	cold                  coldReads
 	// OnSync, if it is not nil, is called after each successful sync of a file, with the time that
 	// it took.
 	OnSync func(time.Duration)
@@ -103,7 +102,7 @@ func (w *Watched) Activity() (a Activity) {
 	a.SyncsBegun, a.ProbesBegun = w.syncs.begun.Load(), w.probes.begun.Load()
 	a.WritesEnded = w.writes.ended.Load()
 	a.WritesBegun = w.writes.begun.Load()
-	a.SyncTime, a.WrittenBytes = time.Duration(w.syncTime.Load()), w.writtenBytes.Load()
+	a.SyncTime, a.WrittenBytes = time.Duration(w.syncTime.Load()), w.cold.written.Load()
 	return a
 }
 
@@ -136,9 +135,8 @@ func (w *Watched) beginSync() time.Time {
 func (w *Watched) endSync(start time.Time) time.Duration {
 	w.changes.ended.Add(1)
 	took := time.Since(start)
-	spareprocs.NoteSync(took)
 	w.syncTime.Add(int64(took))
-	w.syncs.ended.Add(1)
+	w.cold.noteSync(took, w.syncs.ended.Add(1) == w.syncs.begun.Load())
 	return took
 }
 
@@ -256,7 +254,7 @@ func (f *watchedFile) WriteAt(b []byte, offset int64) (int, error) {
 	f.watched.writes.begun.Add(1)
 	n, err := f.File.WriteAt(b, offset)
 	f.watched.writes.ended.Add(1)
-	f.watched.writtenBytes.Add(int64(n))
+	f.watched.cold.written.Add(int64(n))
 	f.watched.changes.ended.Add(1)
 	return n, err
 }
@@ -267,7 +265,7 @@ func (f *watchedFile) Sync() error {
 }
 
 func (f *watchedFile) writeSync(b []byte, at int64) error {
-	f.watched.writtenBytes.Add(int64(len(b)))
+	f.watched.cold.written.Add(int64(len(b)))
 	start := f.watched.beginSync()
 	return f.watched.reportSync(start, WriteSync(f.File, b, at))
 }
@@ -286,5 +284,7 @@ func (f *watchedFile) Truncate(size int64) error {
 }
 
 func (f *watchedFile) descriptor() (int, bool) { return Descriptor(f.File) }
+
+func (f *watchedFile) coldReads() *coldReads { return &f.watched.cold }
 
 func (f *watchedFile) dropCache() { DropCache(f.File) }

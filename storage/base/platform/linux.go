@@ -80,6 +80,13 @@ func IsCold(fd int, position int64) bool {
 	return n != 1
 }
 
+// IsKnownCold is IsCold, but false on a file system that cannot tell.
+func IsKnownCold(fd int, position int64) bool {
+	var one [1]byte
+	_, err := unix.Preadv2(fd, [][]byte{one[:]}, position, unix.RWF_NOWAIT)
+	return err == unix.EAGAIN
+}
+
 // StartRead makes the kernel begin to read a range of a file into the page cache.
 func StartRead(fd int, from, bytes int64) {
 	_ = unix.Fadvise(fd, from, bytes, unix.FADV_WILLNEED) // only a hint
@@ -87,12 +94,17 @@ func StartRead(fd int, from, bytes int64) {
 
 // LoadCache is StartRead, but waits for the bytes. It returns false if it could not try.
 func LoadCache(fd int, from, bytes int64) bool {
+	_ = unix.Fadvise(fd, 0, 0, unix.FADV_SEQUENTIAL) // doubles the size of the kernel's reads
+	return AwaitRead(fd, from, bytes)
+}
+
+// AwaitRead returns when a range of a file is in the page cache, or false if it could not try.
+func AwaitRead(fd int, from, bytes int64) bool {
 	sink, err := unix.Open(os.DevNull, unix.O_WRONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false
 	}
 	defer unix.Close(sink)
-	_ = unix.Fadvise(fd, 0, 0, unix.FADV_SEQUENTIAL)  // doubles the size of the kernel's reads
 	_, _ = unix.Sendfile(sink, fd, &from, int(bytes)) // copies nothing
 	return true
 }

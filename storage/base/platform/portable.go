@@ -42,6 +42,12 @@ func DropCache(int) {}
 // IsCold returns false, which leaves reading ahead to the kernel.
 func IsCold(int, int64) bool { return false }
 
+// IsKnownCold returns false.
+func IsKnownCold(int, int64) bool { return false }
+
+// AwaitRead does nothing.
+func AwaitRead(int, int64, int64) bool { return false }
+
 // StartRead does nothing.
 func StartRead(int, int64, int64) {}
 

@@ -1,0 +1,159 @@
+package vfs
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kraftgo/kraftgo/storage/base/platform"
+)
+
+const (
+	// For so long after a sync, a disk counts as one that writers wait for.
+	contendedTime = 2 * time.Second
+	// minAwaitedBytes is the size up to which a read delays a sync too little to be worth a look at the page cache.
+	minAwaitedBytes = 32 << 10
+	// maxLoaders limits the goroutines that read ahead from one disk, since each occupies a thread.
+	maxLoaders = 4
+	// maxQueuedLoads limits the files that wait for them, and stay open meanwhile.
+	maxQueuedLoads = 64
+)
+
+// coldReads brings ranges of the files of one disk into the page cache, so that syncs wait little for them.
+type coldReads struct {
+	written  atomic.Int64 // to the disk, in all
+	syncedAt atomic.Int64 // in Unix nanoseconds
+	syncTime atomic.Int64 // see nextSyncTime
+	inFlight atomic.Int64 // changes under mu
+
+	mu      sync.Mutex // a leaf lock
+	window  int64
+	waiting []awaitedRoom // oldest first
+	queue   []func()      // loads that wait for a loader, oldest first
+	loaders int
+}
+
+// awaitedRoom is a piece that waits for room in the window. The channel gets the bytes in flight.
+type awaitedRoom struct {
+	bytes    int64
+	admitted chan int64
+}
+
+// unwatchedReads is for the files that are on no [Watched]. It never hears of a sync.
+var unwatchedReads coldReads
+
+func coldReadsOf(f File) *coldReads {
+	if w, ok := f.(interface{ coldReads() *coldReads }); ok {
+		return w.coldReads()
+	}
+	return &unwatchedReads
+}
+
+// LoadAhead brings a range of a file into the page cache in the background, unless too many ranges wait. The
+// file must stay open until LoadAhead calls done, which it always does.
+func LoadAhead(f File, from, bytes int64, done func()) {
+	c := coldReadsOf(f)
+	c.mu.Lock()
+	if len(c.queue) >= maxQueuedLoads { // many readers are behind, or the disk hangs
+		c.mu.Unlock()
+		done()
+		return
+	}
+	defer c.mu.Unlock()
+	c.queue = append(c.queue, func() {
+		defer done()
+		if fd, ok := Descriptor(f); ok && c.isContended() {
+			c.loadInPieces(fd, from, bytes)
+		} else {
+			LoadCache(f, from, bytes)
+		}
+	})
+	if c.loaders < maxLoaders {
+		c.loaders++
+		go c.runLoader()
+	}
+}
+
+func (c *coldReads) runLoader() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(c.queue) > 0 {
+		load := c.queue[0]
+		c.queue = slices.Delete(c.queue, 0, 1)
+		c.mu.Unlock()
+		load()
+		c.mu.Lock()
+	}
+	c.loaders--
+}
+
+// AwaitTurn must precede a read of a large range that no writer waits for. If the range is on a disk that
+// writers do wait for, and is not in the page cache, AwaitTurn loads it in pieces that leave them room.
+func AwaitTurn(f File, from, bytes int64) {
+	if bytes <= minAwaitedBytes {
+		return
+	}
+	// The search for a range reads the pages at its ends, and the read before it those that come first.
+	fd, ok := Descriptor(f)
+	if c := coldReadsOf(f); ok && c.isContended() && platform.IsKnownCold(fd, from+bytes*5/7) {
+		c.loadInPieces(fd, from, bytes)
+	}
+}
+
+// noteSync is called after each sync. wasOnly says that no other one runs.
+func (c *coldReads) noteSync(took time.Duration, wasOnly bool) {
+	c.syncedAt.Store(time.Now().UnixNano())
+	usual := nextSyncTime(time.Duration(c.syncTime.Load()), took, wasOnly && c.inFlight.Load() == 0)
+	c.syncTime.Store(int64(usual)) // of two syncs that end at once, one may not count
+}
+
+func (c *coldReads) isContended() bool {
+	return time.Since(time.Unix(0, c.syncedAt.Load())).Abs() < contendedTime
+}
+
+// loadInPieces asks for each piece by a hint. A plain read would make the kernel read further ahead, by up to
+// several megabytes.
+func (c *coldReads) loadInPieces(fd int, from, bytes int64) {
+	for end := from + bytes; from < end; {
+		n, inFlight := c.admit(end - from)
+		began, written := time.Now(), c.written.Load()
+		platform.StartRead(fd, from, n)
+		waits := platform.IsKnownCold(fd, from+n/2)
+		platform.AwaitRead(fd, from, n)
+		c.release(n, waits, readSample{inFlight: inFlight, took: time.Since(began), written: c.written.Load() - written})
+		from += n
+	}
+}
+
+// admit waits for room in the window. It returns the size of the next piece, and the bytes in flight with it.
+func (c *coldReads) admit(wanted int64) (bytes, inFlight int64) {
+	c.mu.Lock()
+	c.window = max(c.window, minReadWindow)
+	// With two pieces in flight, the disk does not idle between them. The kernel may cut a larger hint short.
+	piece := awaitedRoom{bytes: min(wanted, c.window/2, maxPieceBytes), admitted: make(chan int64, 1)}
+	c.waiting = append(c.waiting, piece)
+	c.admitWaitingLocked()
+	c.mu.Unlock()
+	return piece.bytes, <-piece.admitted
+}
+
+const maxPieceBytes = 256 << 10
+
+// release ends a piece. A sample says something about the disk only if the piece has waited for it.
+func (c *coldReads) release(bytes int64, hasWaited bool, s readSample) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if hasWaited {
+		c.window = nextReadWindow(c.window, s, time.Duration(c.syncTime.Load()))
+	}
+	c.inFlight.Add(-bytes)
+	c.admitWaitingLocked()
+}
+
+func (c *coldReads) admitWaitingLocked() {
+	for len(c.waiting) > 0 && c.inFlight.Load()+c.waiting[0].bytes <= c.window {
+		c.waiting[0].admitted <- c.inFlight.Add(c.waiting[0].bytes)
+		c.waiting = slices.Delete(c.waiting, 0, 1)
+	}
+}
