@@ -16,12 +16,24 @@ const (
 	fullSyncBytes = 256 << 10
 )
 
+// With keys, a producer spreads its batches over all logs. Each log then has a large backlog only at the end
+// of a round trip, when most of it is written twice already. So a saturated directory decides for all its logs.
+const (
+	// minSaturatedBacklog is more than a disk with bandwidth to spare collects.
+	minSaturatedBacklog = 4 * maxBacklog
+	// saturatedBypasses is for how many bypass times the decision lasts, which is about one such round trip.
+	saturatedBypasses = 3
+	// maxSmallBytes is the backlog up to which a log stays out of that decision. An offset commit would
+	// otherwise wait for the syncs of all other logs.
+	maxSmallBytes = 4 << 10
+)
+
 // ShouldBypass reports whether the partition's log should sync its own file for n more bytes, and
 // not add them.
 func (c *Client) ShouldBypass(n int64) bool {
 	l := c.log
 	own := c.backlog.Load() + n
-	if own <= minLoneBytes && c.bypassUntil.IsZero() {
+	if c.bypassUntil.IsZero() && (own <= maxSmallBytes || own <= minLoneBytes && !l.mayBeSaturated.Load()) {
 		return false // small appends need neither the lock nor the clock
 	}
 	l.mu.Lock()
@@ -30,12 +42,25 @@ func (c *Client) ShouldBypass(n int64) bool {
 	if l.mu.backlog+n > maxBacklog {
 		l.mu.disk.crowdedAt = now
 	}
-	if isWorthASync(n, own, l.mu.backlog+n, l.mu.disk.backlogLimit(now)) {
+	if isSaturated(l.mu.backlog, l.mu.waitingLogs, now.Before(l.mu.saturatedUntil)) {
+		l.mu.saturatedUntil = now.Add(saturatedBypasses * l.mu.disk.bypassTime())
+	}
+	allBypass := now.Before(l.mu.saturatedUntil)
+	l.mayBeSaturated.Store(allBypass)
+	if allBypass || isWorthASync(n, own, l.mu.backlog+n, l.mu.disk.backlogLimit(now)) {
 		c.bypassUntil = now.Add(l.mu.disk.bypassTime())
 	} else if now.After(c.bypassUntil) {
 		c.bypassUntil = time.Time{}
 	}
 	return !c.bypassUntil.IsZero()
+}
+
+// isSaturated decides by the backlog of all logs, and the number of logs that have one.
+func isSaturated(backlog, logs int64, wasSaturated bool) bool {
+	if wasSaturated {
+		backlog *= 4 // syncs of the logs take turns, so the same load shows as a smaller backlog
+	}
+	return backlog > minSaturatedBacklog && backlog > logs*minBypassBytes
 }
 
 // isWorthASync decides by the size of an append, the backlog of its log, that of all logs, and
@@ -74,6 +99,11 @@ func (c *Client) addBacklogLocked(n int64) {
 	case n < 0 && l.mu.backlog+n == 0:
 		l.mu.idleSince = time.Now()
 	}
-	c.backlog.Add(n)
+	switch own := c.backlog.Add(n); {
+	case n > 0 && own == n:
+		l.mu.waitingLogs++
+	case n < 0 && own == 0:
+		l.mu.waitingLogs--
+	}
 	l.mu.backlog += n
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // measuredDisk returns the model after small writes and then large ones, which all began now.
@@ -69,6 +71,41 @@ func TestSlowSyncsRaiseTheBacklogLimit(t *testing.T) {
 			t.Errorf("%s: after a minute without syncs the limit is %d, want %d again", name, got, want)
 		}
 	}
+}
+
+// Keyed producers give each log one batch after the other. No log has a large backlog until all have one.
+func TestASaturatedDirectoryDecidesForAllItsLogs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(Options{FS: testFS(t), Dir: "/d"})
+		defer l.Close()
+		clients := make([]*Client, 201)
+		for i := range clients {
+			key := partition0
+			key.Partition += wire.Partition(i)
+			clients[i] = mustClient(t, l, key, newDurableWaiter())
+		}
+		quiet, busy := clients[0], clients[1:]
+		check := func(when string, backlog, n int64, want bool) {
+			t.Helper()
+			for _, c := range busy {
+				c.SetBypassed(backlog)
+			}
+			busy[0].ShouldBypass(16 << 10)
+			if got := quiet.ShouldBypass(n); got != want {
+				t.Fatalf("%s: %d bytes of a quiet log bypass: %t, want %t", when, n, got, want)
+			}
+			<-time.After(100 * time.Millisecond) // longer than a single log keeps its choice
+		}
+		check("beside logs that have too little for a sync each", 30<<10, 16<<10, false)
+		check("beside logs that have enough", 64<<10, 16<<10, true)
+		check("a small append beside these", 64<<10, 100, true) // the log has only just bypassed
+		for range 5 {
+			check("while their syncs keep the backlogs short", 20<<10, 16<<10, true)
+		}
+		<-time.After(time.Second)
+		check("after the load", 0, 16<<10, false)
+		check("a small append of a log that has not bypassed", 64<<10, 100, false)
+	})
 }
 
 func TestOnlyBusyLogsOfABusyDiskBypass(t *testing.T) {

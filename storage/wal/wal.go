@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -79,6 +80,8 @@ type Log struct {
 	running sync.WaitGroup // waits for all goroutines, and for writes by callers
 	// creatingVoidFile is locked while a file is created for voids. It is locked before mu.
 	creatingVoidFile sync.Mutex
+	// mayBeSaturated is false if mu.saturatedUntil has passed. It spares appends the lock.
+	mayBeSaturated atomic.Bool
 	// No other lock is taken while mu is locked.
 	mu struct {
 		sync.Mutex
@@ -110,10 +113,12 @@ type Log struct {
 		fault      error
 		groupLimit int // maximum size of a group
 
-		disk          diskModel
-		backlog       int64     // of all clients
-		idleSince     time.Time // when backlog last fell to 0
-		bytesInFlight int64
+		disk           diskModel
+		backlog        int64     // of all clients
+		waitingLogs    int64     // clients that have a backlog
+		saturatedUntil time.Time // until when all but small appends bypass
+		idleSince      time.Time // when backlog last fell to 0
+		bytesInFlight  int64
 	}
 }
 
