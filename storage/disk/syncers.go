@@ -14,7 +14,7 @@ import (
 // there is none.
 //
 // New logs wait in a queue of their own, so that thousands of them do not delay the others. The
-// queues take turns. When many new logs wait, one goroutine syncs them together.
+// queues take turns. When many new logs come without a pause, one goroutine syncs them together.
 type syncers struct {
 	limit int
 	// all is for new logs; nil: each is synced alone. Nothing else uses it, because of two calls at
@@ -30,6 +30,9 @@ type syncers struct {
 		syncsAllNew bool           // a goroutine syncs new logs together; no other takes one
 		wasNew      bool           // the last log that was taken alone was new
 		running     int            // number of goroutines
+		// burst counts the new logs since none last waited or was being synced, and unfinished those that do or are.
+		// The queue would not show a burst, since the goroutines take the logs as fast as an append creates them.
+		burst, unfinished int
 	}
 }
 
@@ -46,10 +49,22 @@ func (s *syncers) schedule(l *storage.Log) {
 	defer s.mu.Unlock()
 	if s.all == nil || !l.IsNew() {
 		s.mu.waiting = append(s.mu.waiting, l)
-	} else if s.mu.waitingNew = append(s.mu.waitingNew, l); s.mu.syncsAllNew {
+		s.startLocked(1)
 		return
 	}
-	s.startLocked(1)
+	s.mu.waitingNew = append(s.mu.waitingNew, l)
+	s.mu.burst++
+	s.mu.unfinished++
+	if !s.mu.syncsAllNew {
+		s.startLocked(1)
+	}
+}
+
+// finishNewLocked is called when the first syncs of n logs have ended.
+func (s *syncers) finishNewLocked(n int) {
+	if s.mu.unfinished -= n; s.mu.unfinished == 0 {
+		s.mu.burst = 0
+	}
 }
 
 // startLocked starts n goroutines, as far as the limit allows.
@@ -63,17 +78,17 @@ func (s *syncers) startLocked(n int) {
 
 // takeNext returns one log, or many new ones. If it returns neither, the calling goroutine must
 // end. Taking a log moves all others forward, which is cheap, since the queue is mostly short.
-func (s *syncers) takeNext() (one *storage.Log, together []*storage.Log) {
+func (s *syncers) takeNext() (one *storage.Log, isNew bool, together []*storage.Log) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	newLogs := len(s.mu.waitingNew)
 	if s.mu.syncsAllNew {
 		newLogs = 0
 	}
-	if newLogs >= minLogsSyncedTogether {
+	if newLogs > 0 && s.mu.burst >= minLogsSyncedTogether {
 		together = slices.Clone(s.mu.waitingNew[:min(newLogs, maxLogsSyncedTogether)])
 		s.mu.waitingNew, s.mu.syncsAllNew = slices.Delete(s.mu.waitingNew, 0, len(together)), true
-		return nil, together
+		return nil, false, together
 	}
 	queue := &s.mu.waiting
 	if s.mu.wasNew = newLogs > 0 && (!s.mu.wasNew || len(*queue) == 0); s.mu.wasNew {
@@ -81,11 +96,11 @@ func (s *syncers) takeNext() (one *storage.Log, together []*storage.Log) {
 	}
 	if len(*queue) == 0 {
 		s.mu.running--
-		return nil, nil
+		return nil, false, nil
 	}
 	one = (*queue)[0]
 	*queue = slices.Delete(*queue, 0, 1)
-	return one, nil
+	return one, s.mu.wasNew, nil
 }
 
 // run syncs logs until none waits. If another sync of a log was requested while one ran, the other
@@ -93,20 +108,31 @@ func (s *syncers) takeNext() (one *storage.Log, together []*storage.Log) {
 func (s *syncers) run() {
 	defer s.ended.Done()
 	for {
-		switch l, together := s.takeNext(); {
+		switch l, isNew, together := s.takeNext(); {
 		case together != nil:
 			more := storage.RunFirstSyncs(together, s.all.SyncAll)
 			s.mu.Lock()
 			s.mu.waiting, s.mu.syncsAllNew = append(s.mu.waiting, more...), false
+			s.finishNewLocked(len(together))
 			s.startLocked(len(more) + len(s.mu.waitingNew))
 			s.mu.Unlock()
 		case l == nil:
 			return
-		case l.RunSync():
-			s.mu.Lock()
-			s.mu.waiting = append(s.mu.waiting, l)
-			s.mu.Unlock()
+		default:
+			s.syncAlone(l, isNew)
 		}
+	}
+}
+
+func (s *syncers) syncAlone(l *storage.Log, isNew bool) {
+	more := l.RunSync()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if isNew {
+		s.finishNewLocked(1)
+	}
+	if more {
+		s.mu.waiting = append(s.mu.waiting, l)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -77,6 +78,45 @@ func TestNewLogsShareTheirSyncs(t *testing.T) {
 			t.Fatalf("%s is still new, or has failed: %v", r.DirName(), err)
 		}
 	}
+}
+
+// With goroutines to spare, no queue forms: each new log is taken as soon as it comes.
+func TestABurstOfNewLogsSharesItsSyncsWithoutAQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var syncs atomic.Int64
+		burstEnded := make(chan struct{})
+		d, _ := mustOpen(t, options(vfs.Inject(newFS(t), func(op vfs.Op, name string) error {
+			if op == vfs.OpSync && strings.HasPrefix(name, "/d/t-0/") {
+				<-burstEnded
+			} else if op == vfs.OpSync && strings.HasSuffix(name, ".log") {
+				syncs.Add(1)
+			}
+			return nil
+		})))
+		defer d.Close()
+		writeTo := func(p int) (ownSyncs int64) {
+			r, before := Replica{wire.TopicID{7}, "t", wire.Partition(p)}, syncs.Load()
+			if err := d.Add(r); err != nil {
+				t.Fatal(err)
+			}
+			if _, code, err := d.Log(r.Key()).AppendAsLeader(storage.Append{Batches: oneBatch()}); code != 0 || err != nil {
+				t.Fatalf("AppendAsLeader returned %v, %v; want success", code, err)
+			}
+			if synctest.Wait(); p > 0 && d.Log(r.Key()).Durable() == 0 {
+				t.Errorf("log %d is not durable", p)
+			}
+			return syncs.Load() - before
+		}
+		for p := range minLogsSyncedTogether {
+			writeTo(p)
+		}
+		during := writeTo(minLogsSyncedTogether)
+		close(burstEnded)
+		synctest.Wait()
+		if after := writeTo(minLogsSyncedTogether + 1); during != 0 || after != 1 {
+			t.Errorf("a new log had %d syncs of its own during the burst, and %d after it; want 0 and 1", during, after)
+		}
+	})
 }
 
 func TestAPowerCutWhileNewLogsAreSyncedTogether(t *testing.T) {
