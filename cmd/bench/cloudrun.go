@@ -19,7 +19,7 @@ const (
 	// demotionTime is the shortest run that can show a demotion, which takes five slow seconds.
 	demotionTime = 8 * time.Second
 	// Java's clients need a moment to connect and fill their buffers, and a run must have a checkpoint.
-	javaWarmUp, javaLeadIn, javaRunTime = 4 * time.Second, 2 * time.Second, 8 * time.Second
+	javaWarmUp, javaLeadIn, javaRunTime = 4 * time.Second, 2 * time.Second, 15 * time.Second
 	// minAvailableBytes is the memory without which no run begins, since the disks are in memory.
 	minAvailableBytes = 1 << 30
 )

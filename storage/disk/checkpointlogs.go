@@ -32,6 +32,7 @@ func (m *maintainer) takeDirty() []*replica {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	dirty := m.mu.dirty
+	m.dirtyLogs.Store(int64(len(dirty)))
 	m.mu.dirty, m.mu.checkpointAt = nil, time.Time{}
 	return dirty
 }
@@ -88,7 +89,7 @@ func (m *maintainer) checkpointSlowly() error {
 // wait waits, unless so much was appended that the checkpoint must end soon. It returns false if
 // the background work is to stop.
 func (m *maintainer) wait(d time.Duration) bool {
-	if m.appendedBytes.Load() >= m.d.options.CheckpointBytes {
+	if m.appendedBytes.Load() >= m.checkpointBytes() {
 		d = 0
 	}
 	timer := time.NewTimer(d)

@@ -146,6 +146,34 @@ func TestOpenAfterAPowerCutReadsOnlyFromTheCheckpoint(t *testing.T) {
 	}
 }
 
+// A checkpoint costs I/Os for each log, so it waits longer for many. A recovery still reads a bounded amount.
+func TestTheBytesOfACheckpointGrowWithItsLogs(t *testing.T) {
+	o := options(newFS(t))
+	o.Schedule = func(*storage.Log) {} // the test calls CheckpointNow
+	o.CheckpointBytes = 8 << 20
+	d, _ := mustOpen(t, o)
+	defer d.Close()
+	for _, c := range []struct {
+		logs int
+		want int64
+	}{{1, 8 << 20}, {256, 16 << 20}, {600, 32 << 20}, {1, 8 << 20}} {
+		for i := range c.logs {
+			r := firstReplica
+			r.Partition = wire.Partition(i)
+			if err := d.Add(r); err != nil {
+				t.Fatal(err)
+			}
+			appendTo(t, d, r, 1)
+		}
+		if err := d.CheckpointNow(); err != nil {
+			t.Fatal(err)
+		}
+		if got := d.maintainer.checkpointBytes(); got != c.want {
+			t.Errorf("after a checkpoint of %d logs, the next one waits for %d bytes, want %d", c.logs, got, c.want)
+		}
+	}
+}
+
 // A checkpoint begins when CheckpointBytes were appended, even if the interval is not over. So
 // recovery never reads more than these bytes.
 func TestManyAppendedBytesBringACheckpointForward(t *testing.T) {

@@ -23,6 +23,7 @@ type maintainer struct {
 	ended    sync.WaitGroup // waits for the goroutine
 
 	appendedBytes atomic.Int64 // to all logs, since the last checkpoint began
+	dirtyLogs     atomic.Int64 // of the next checkpoint, or of the last one if that had more
 	hastened      atomic.Bool  // the next checkpoint begins early, because of appendedBytes
 	mustRelieve   atomic.Bool  // see [Disk.Relieve]
 	mustSeal      atomic.Bool  // the relief also seals segments for compaction
@@ -105,6 +106,7 @@ func (d *Disk) markDirty(r *replica) {
 	m.mu.Lock()
 	now := d.options.Now()
 	m.mu.dirty = append(m.mu.dirty, r)
+	m.dirtyLogs.Store(max(m.dirtyLogs.Load(), int64(len(m.mu.dirty))))
 	wakesEarlier := m.mu.checkpointAt.IsZero()
 	if wakesEarlier {
 		m.mu.checkpointAt = now.Add(d.intervals().Checkpoint)
@@ -119,11 +121,22 @@ func (d *Disk) markDirty(r *replica) {
 	}
 }
 
+// The checkpoint of a log takes about ten I/Os, in which a cloud disk could write 400 KiB of records. The default
+// of Options.CheckpointBytes is ten times as much for each of usualCheckpointLogs. With more logs, a checkpoint
+// waits for more bytes, but only up to maxCheckpointLogs, since a recovery reads these bytes.
+const usualCheckpointLogs, maxCheckpointLogs = 128, 512
+
+// checkpointBytes returns how many appended bytes make a checkpoint begin early.
+func (m *maintainer) checkpointBytes() int64 {
+	usual := m.d.options.CheckpointBytes
+	return max(usual, usual/usualCheckpointLogs*min(m.dirtyLogs.Load(), maxCheckpointLogs))
+}
+
 // countAppended counts bytes that were appended to any log. When they reach
-// Options.CheckpointBytes, the next checkpoint begins at once.
+// checkpointBytes, the next checkpoint begins at once.
 func (d *Disk) countAppended(bytes int) {
 	m := &d.maintainer
-	if m.appendedBytes.Add(int64(bytes)) < d.options.CheckpointBytes || !m.hastened.CompareAndSwap(false, true) {
+	if m.appendedBytes.Add(int64(bytes)) < m.checkpointBytes() || !m.hastened.CompareAndSwap(false, true) {
 		return
 	}
 	m.mu.Lock()

@@ -88,7 +88,7 @@ type Options struct {
 	// CheckpointBytes is how many bytes may be appended to all logs together before the next
 	// checkpoint begins, even if CheckpointInterval has not passed. Recovery reads what was written
 	// since the last checkpoint: without this limit, a broker that takes 250 MB a second would read
-	// 15 GB after it was killed. Default 512 MiB.
+	// 15 GB after it was killed. With many changed logs, the limit is up to four times as high. Default 512 MiB.
 	CheckpointBytes int64
 	// RetentionInterval is the time from an append to a log until the log is checked for old
 	// segments. After a change of the log's retention settings, such a check follows after the same
@@ -118,7 +118,7 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	o.FS = cmp.Or(o.FS, vfs.OS)
 	o.Syncers = cmp.Or(o.Syncers, 32)
-	o.Openers = cmp.Or(o.Openers, 4*runtime.GOMAXPROCS(0))
+	o.Openers = cmp.Or(o.Openers, defaultOpeners)
 	o.OpenFiles = cmp.Or(o.OpenFiles, storage.DefaultOpenFiles)
 	intervals := Intervals{o.CheckpointInterval, o.RetentionInterval, o.ProducersInterval}.withDefaults()
 	o.CheckpointInterval, o.RetentionInterval, o.ProducersInterval = intervals.Checkpoint, intervals.Retention, intervals.Producers
@@ -171,3 +171,5 @@ type Report struct {
 	DamagedFiles []string
 	Replicas     map[wire.TopicIDPartition]storage.OpenReport
 }
+
+var defaultOpeners = 4 * runtime.GOMAXPROCS(0)
