@@ -39,6 +39,9 @@ func (b *Broker) newShareRequest(r *listen.Request, group, member *string, epoch
 	return &shares.Request{
 		Group: *group, Request: share.Request{Member: *member}, Epoch: epoch, Partitions: partitions, Connection: r.Session(),
 		CheckTopic: func(id wire.TopicID) wire.ErrorCode { return b.checkTopic(r, auth.Read, "", id, true) },
+		Conditions: func() shares.Conditions {
+			return shares.Conditions{Caller: r.Caller(), Metadata: b.Controller.Image().Index(), MayServeReads: b.MayServeReads()}
+		},
 	}, wire.ErrNone
 }
 

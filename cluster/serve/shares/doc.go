@@ -11,6 +11,8 @@
 // To acquire records, the leader reads only the headers of their batches. The locks begin when the
 // state is committed. Dead letters are written after the response.
 //
+// In a large session, fetches skip the queues that have delivered all records (parking.go).
+//
 // # What if
 //
 //   - another broker leads the partition: it opens the state, and gets a new token. Calls with the old

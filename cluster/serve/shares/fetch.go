@@ -26,14 +26,17 @@ type attempt struct {
 }
 
 // fetch acquires records, and waits until there are some, or the time is over.
-func (e *exchange) fetch(targets []target, added map[wire.TopicIDPartition]bool) {
+func (e *exchange) fetch(added map[wire.TopicIDPartition]bool) {
 	began := time.Now()
-	e.checkStates(targets, added)
-	for {
+	e.checkStates(e.targets, added)
+	for isFirst := true; ; isFirst = false {
 		isLate := time.Since(began) >= e.MaxWait
-		a := e.acquire(targets, isLate)
+		a := e.acquire(e.targets, isLate)
+		if isFirst {
+			e.parkIdle()
+		}
 		e.s.store(e.Group)
-		if a.hasRecords && (e.confirm(targets) || e.storing.Err() != nil) || a.hasError {
+		if a.hasRecords && (e.confirm(e.targets) || e.storing.Err() != nil) || a.hasError {
 			return
 		}
 		wait := e.MaxWait - time.Since(began)
@@ -44,7 +47,7 @@ func (e *exchange) fetch(targets []target, added map[wire.TopicIDPartition]bool)
 			return
 		}
 		if !a.hasMore && !a.hasRecords && wait > 0 {
-			e.wait(targets, wait)
+			e.wait(e.targets, wait)
 		}
 		if e.fetching.Err() != nil {
 			return
@@ -53,6 +56,7 @@ func (e *exchange) fetch(targets []target, added map[wire.TopicIDPartition]bool)
 			e.endStoring()
 			e.storing = nil
 		}
+		e.findTargets()
 		e.settings = e.s.settingsOf(e.Group)
 	}
 }
@@ -106,7 +110,7 @@ func (e *exchange) acquire(targets []target, isLate bool) (a attempt) {
 			a.hasError = true
 		}
 	}
-	a.hasError = a.hasError || refused == len(targets)
+	a.hasError = a.hasError || refused == e.partitionCount
 	request, bytesLeft := e.Request.Request, e.MaxBytes
 	if e.MinBytes > 1 && !isLate && !a.hasError && e.bytesToDeliver(targets) < int64(min(e.MinBytes, e.MaxBytes)) {
 		return a
@@ -248,6 +252,11 @@ func (e *exchange) wait(targets []target, timeout time.Duration) {
 		return
 	}
 	e.s.mu.Lock()
+	if k := &e.session.parking; e.fetching.Err() == nil { // otherwise the session's next fetch may be waiting
+		if k.wake = wake; k.wakeups != e.wakeups {
+			signal(wake)
+		}
+	}
 	eachQueue(func(t *target) {
 		if t.queue.waiting == nil {
 			t.queue.waiting = map[chan struct{}]struct{}{}

@@ -53,6 +53,7 @@ type queue struct {
 	dropped              wire.ErrorCode
 	wakeups              int64 // counts the changes that may give a waiting fetch something
 	waiting              map[chan struct{}]struct{}
+	parkedIn             map[*parking]struct{}
 	timer                *time.Timer
 	timerAt              wire.Timestamp
 }
@@ -161,6 +162,9 @@ func (q *queue) wakeLocked() {
 	q.wakeups++
 	for c := range q.waiting {
 		signal(c)
+	}
+	for k := range q.parkedIn {
+		k.wakeLocked(q.id)
 	}
 }
 

@@ -23,6 +23,8 @@ type Request struct {
 	Connection context.Context
 	// CheckTopic returns ErrNone if the client may read a topic.
 	CheckTopic func(wire.TopicID) wire.ErrorCode
+	// Conditions returns those that hold now. Only a fetch needs it.
+	Conditions func() Conditions
 
 	IsFetch bool
 	share.Request
@@ -60,7 +62,11 @@ type exchange struct {
 	session  *session
 	fetching context.Context // ends with the connection, the session, or the session's next fetch
 	settings *groupSettings
-	targets  []target // sorted
+	// targets has those of the partitionCount partitions to fetch that are not parked. It is sorted.
+	targets        []target
+	partitionCount int
+	conditions     Conditions // when targets was last completed
+	wakeups        int64      // of the session's parking at that time
 	// storing ends when the request has waited long enough for the coordinator; nil: it has not waited.
 	storing    context.Context
 	endStoring context.CancelFunc
@@ -69,7 +75,6 @@ type exchange struct {
 // target is a partition of the request or of its session.
 type target struct {
 	Result
-	isFetched  bool
 	isReported bool // the response has it, even without records or an error
 
 	acknowledged               *queue // waits for acknowledgedTicket
@@ -95,31 +100,35 @@ func (s *Service) Serve(r *Request) Response {
 	if code != wire.ErrNone {
 		return Response{Code: code}
 	}
-	e := &exchange{Request: r, s: s, session: session, fetching: fetching, settings: s.settingsOf(r.Group)}
-	if !r.IsFetch || r.IsRenewal {
-		partitions = nil
+	e := &exchange{Request: r, s: s, session: session, fetching: fetching}
+	if r.IsFetch && !r.IsRenewal {
+		e.partitionCount = len(partitions)
+		e.findTargets()
 	}
-	e.targets = make([]target, len(partitions))
-	for i, id := range partitions {
-		e.targets[i] = target{Result: Result{ID: id}, isFetched: true, isReported: added[id]}
+	e.settings = s.settingsOf(r.Group) // after the conditions, which must not be newer
+	for i := range e.targets {
+		e.targets[i].isReported = added[e.targets[i].ID]
 	}
+	var unfetched []target
 	for _, p := range r.Partitions {
 		if len(p.Acknowledgements) == 0 {
 			continue
 		}
-		i, ok := slices.BinarySearchFunc(partitions, p.ID, assignor.Compare)
-		if !ok {
-			i, e.targets = len(e.targets), append(e.targets, target{Result: Result{ID: p.ID}})
+		if i, ok := findTarget(e.targets, p.ID); ok {
+			e.acknowledge(&e.targets[i], p.Acknowledgements)
+		} else {
+			unfetched = append(unfetched, target{Result: Result{ID: p.ID}})
+			e.acknowledge(&unfetched[len(unfetched)-1], p.Acknowledgements)
 		}
-		e.acknowledge(&e.targets[i], p.Acknowledgements)
 	}
 	var released map[*queue]int64
 	if r.Epoch == CloseEpoch {
 		released = s.release(session.sessionKey, e.settings)
 	}
-	if len(partitions) > 0 {
-		e.fetch(e.targets[:len(partitions)], added)
+	if e.partitionCount > 0 {
+		e.fetch(added)
 	}
+	e.targets = append(e.targets, unfetched...)
 	s.store(r.Group)
 	for q, ticket := range released { // so that a description after the response has no records in flight
 		e.awaitStored(q, ticket)

@@ -23,7 +23,8 @@ type session struct {
 	sessionKey
 	epoch      int32                   // of the next request
 	partitions []wire.TopicIDPartition // sorted; replaced, and never changed
-	stopWatch  func() bool             // of its connection
+	parking    parking
+	stopWatch  func() bool // of its connection
 	// endFetch ends the wait of the latest fetch. Each takes memory for all partitions, so only one may wait.
 	endFetch context.CancelFunc
 }
@@ -76,6 +77,10 @@ func (s *Service) openSession(r *Request, endFetch context.CancelFunc) (_ *sessi
 	if r.IsFetch && !r.IsRenewal {
 		present.endFetch()
 		present.endFetch = endFetch
+	}
+	present.parking.awake = slices.AppendSeq(present.parking.awake, maps.Keys(added))
+	for _, p := range r.Partitions {
+		present.parking.wakeLocked(p.ID)
 	}
 	present.partitions, present.epoch = partitions, r.Epoch%math.MaxInt32+1
 	return present, partitions, added, wire.ErrNone
