@@ -70,9 +70,12 @@ func (l *Leader) isCaughtUp(f *progress) bool {
 	return f.fetched && f.marks.counted(l.durability) >= l.ownMarks.End
 }
 
-// isAtRest reports whether [Leader.Propose] has nothing to propose, whatever the time is and
-// whichever brokers are eligible. Otherwise each fetch is an occasion to ask it again.
+// isAtRest reports whether the high watermark stays and [Leader.Propose] has nothing to propose, whatever the
+// time is and whichever brokers are eligible. Otherwise each fetch is an occasion to look again.
 func (l *Leader) isAtRest(now time.Duration) bool {
+	if l.EnoughInSync() && l.highWatermark < l.ownMarks.End { // its wait for a joining follower ends by time alone
+		return false
+	}
 	if a := &l.assigned; l.proposed != nil || a.Unconfirmed || a.Unsynced || a.Transfer.IsPending {
 		return false
 	}
