@@ -43,9 +43,12 @@ func TestAFetcherMissesNoChangeOfAParkedPartition(t *testing.T) {
 	const steps = 2000
 	for step := range steps {
 		p := partitions[random.IntN(len(partitions))]
-		q, _ := p.NextFetch(2)
+		q, follows := p.NextFetch(2)
 		var err error
 		switch event := random.IntN(100); {
+		case !follows:
+			p.Follow(2, wire.LeaderEpoch(step+1), true, false)
+			f.add(p)
 		case event < 30: // the response to another fetcher
 			_, err = p.HandleResponse(q, replication.Response{HighWatermark: q.Offset + 1}, oneRecord(t, q.Offset, q.Epoch))
 		case event < 45:
@@ -55,10 +58,12 @@ func TestAFetcherMissesNoChangeOfAParkedPartition(t *testing.T) {
 		case event < 70 && p.log.End() > p.log.Start():
 			_, err = p.log.Truncate(p.log.End() - 1)
 		case event < 85:
-			p.Follow(2, q.Epoch+1, true, false)
+			p.Follow(2, wire.LeaderEpoch(step+1), true, false)
 			f.add(p)
-		case event < 95:
+		case event < 90:
 			f.remove(p)
+		case event < 95: // as when its disk fails, the partition stays with the fetcher
+			p.Resign()
 		case event == 99:
 			describesLogs = !describesLogs
 		}
@@ -66,18 +71,20 @@ func TestAFetcherMissesNoChangeOfAParkedPartition(t *testing.T) {
 			t.Fatal(err)
 		}
 		visits += len(f.awake) + len(f.mu.changed)
-		m, _ := f.nextRequest(time.Now())
+		m, _ := f.nextRequest(time.Time{}.Add(time.Duration(step) * time.Minute)) // each pause after an error is over
 		applyToSession(t, f, m, session)
 		want := map[wire.Partition]FollowerFetch{}
 		for key, p := range f.mu.partitions {
-			want[key.Partition], _ = p.NextFetch(2)
+			if q, follows := p.NextFetch(2); follows {
+				want[key.Partition] = q
+			}
 		}
 		if !maps.Equal(session, want) {
 			t.Fatalf("step %d: the session has\n%v, want\n%v", step, session, want)
 		}
 	}
-	if visits > 3*steps {
-		t.Errorf("%d requests have visited %d partitions, want at most three each", steps, visits)
+	if visits > 5*steps {
+		t.Errorf("%d requests have visited %d partitions, want at most five each", steps, visits)
 	}
 }
 
@@ -99,7 +106,7 @@ func applyToSession(t *testing.T, f *fetcher, m *message.FetchRequest, session m
 			}
 			a := message.FetchResponsePartition{HighWatermark: q.FetchOffset}
 			a.DivergingEpoch.EndOffset = -1
-			if err := f.handlePartition(time.Now(), wire.TopicIDPartition{Topic: topic.TopicID, Partition: q.Partition}, &a); err != nil {
+			if err := f.handlePartition(time.Time{}, wire.TopicIDPartition{Topic: topic.TopicID, Partition: q.Partition}, &a); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -366,6 +366,7 @@ func (p *Partition) changeRole(f *replication.Follower, leader wire.BrokerID, co
 	}
 	woken := p.endWaitsLocked(code)
 	p.mu.Unlock()
+	p.wakeInFetcher() // or its session would go on fetching for a replica whose disk has failed
 	woken.run()
 }
 
