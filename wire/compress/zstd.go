@@ -2,6 +2,7 @@ package compress
 
 import (
 	"errors"
+	"runtime"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -33,6 +34,9 @@ var zstdReader = sync.OnceValues(func() (*zstd.Decoder, error) {
 		zstd.WithDecoderMaxWindow(zstdMaxWindow), zstd.WithDecodeAllCapLimit(true))
 })
 
+// zstdEncoders is read before a node adds processors for threads that wait for its disks.
+var zstdEncoders = runtime.GOMAXPROCS(0)
+
 // zstdWriters has an encoder for each speed of the library. An encoder is created when it is first
 // used.
 var zstdWriters [zstd.SpeedBestCompression + 1]struct {
@@ -51,7 +55,7 @@ func appendZstd(dst, src []byte, level int) ([]byte, error) {
 		// No checksum is needed, since the batch has one. With the option WithZeroFrames, the
 		// encoder writes a frame for empty input too, which other readers require.
 		w.Encoder, w.err = zstd.NewWriter(nil, zstd.WithEncoderLevel(speed), zstd.WithEncoderCRC(false),
-			zstd.WithZeroFrames(true), zstd.WithWindowSize(zstdWriteWindow), zstd.WithLowerEncoderMem(true))
+			zstd.WithZeroFrames(true), zstd.WithWindowSize(zstdWriteWindow), zstd.WithLowerEncoderMem(true), zstd.WithEncoderConcurrency(zstdEncoders))
 	})
 	if w.err != nil {
 		return dst, w.err
