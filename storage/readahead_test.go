@@ -22,7 +22,7 @@ func TestReadingAheadLoadsTheRangeAndThenClosesTheFile(t *testing.T) {
 		t.Skip("needs Linux, for reading ahead")
 	}
 	t.Run("on an idle disk", func(t *testing.T) { testReadingAhead(t, vfs.OS) })
-	t.Run("after a sync", func(t *testing.T) { testReadingAhead(t, vfs.Watch(vfs.OS)) })
+	t.Run("after a write", func(t *testing.T) { testReadingAhead(t, vfs.Watch(vfs.OS)) })
 }
 
 func testReadingAhead(t *testing.T, fsys vfs.FS) {
@@ -111,7 +111,7 @@ func TestColdReadsBesideDeletionAndTruncation(t *testing.T) {
 // coldLog returns a synced log of real files with batches of equal size, and its bytes.
 func coldLog(t *testing.T, batches int) (*Log, []byte) {
 	t.Helper()
-	c := testConfig(vfs.Watch(vfs.OS), &testKeeper{}) // after the sync, reads wait for their turn
+	c := testConfig(vfs.Watch(vfs.OS), &testKeeper{}) // after the writes, reads wait for their turn
 	c.Dir = t.TempDir() + "/t-0"
 	l, _, err := Open(c, Options{})
 	if err != nil {

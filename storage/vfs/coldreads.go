@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// For so long after a sync, a disk counts as one that writers wait for.
+	// For so long after a write, a disk counts as one that writers wait for. Those that do not sync wait too,
+	// when the kernel cannot write their pages fast enough.
 	contendedTime = 2 * time.Second
 	// minAwaitedBytes is the size up to which a read delays a sync too little to be worth a look at the page cache.
 	minAwaitedBytes = 32 << 10
@@ -22,10 +23,10 @@ const (
 
 // coldReads brings ranges of the files of one disk into the page cache, so that syncs wait little for them.
 type coldReads struct {
-	written  atomic.Int64 // to the disk, in all
-	syncedAt atomic.Int64 // in Unix nanoseconds
-	syncTime atomic.Int64 // see nextSyncTime
-	inFlight atomic.Int64 // changes under mu
+	written   atomic.Int64 // to the disk, in all
+	writtenAt atomic.Int64 // in Unix nanoseconds
+	syncTime  atomic.Int64 // see nextSyncTime
+	inFlight  atomic.Int64 // changes under mu
 
 	mu      sync.Mutex // a leaf lock
 	window  int64
@@ -40,7 +41,7 @@ type awaitedRoom struct {
 	admitted chan int64
 }
 
-// unwatchedReads is for the files that are on no [Watched]. It never hears of a sync.
+// unwatchedReads is for the files that are on no [Watched]. It never hears of a write.
 var unwatchedReads coldReads
 
 func coldReadsOf(f File) *coldReads {
@@ -101,15 +102,19 @@ func AwaitTurn(f File, from, bytes int64) {
 	}
 }
 
+func (c *coldReads) noteWrite(bytes int) {
+	c.written.Add(int64(bytes))
+	c.writtenAt.Store(time.Now().UnixNano())
+}
+
 // noteSync is called after each sync. wasOnly says that no other one runs.
 func (c *coldReads) noteSync(took time.Duration, wasOnly bool) {
-	c.syncedAt.Store(time.Now().UnixNano())
 	usual := nextSyncTime(time.Duration(c.syncTime.Load()), took, wasOnly && c.inFlight.Load() == 0)
 	c.syncTime.Store(int64(usual)) // of two syncs that end at once, one may not count
 }
 
 func (c *coldReads) isContended() bool {
-	return time.Since(time.Unix(0, c.syncedAt.Load())).Abs() < contendedTime
+	return time.Since(time.Unix(0, c.writtenAt.Load())).Abs() < contendedTime
 }
 
 // loadInPieces asks for each piece by a hint. A plain read would make the kernel read further ahead, by up to

@@ -74,8 +74,8 @@ func TestAWaitingPieceFitsTheSmallestWindow(t *testing.T) {
 	}
 }
 
-// Each wrapper of a node's files must lead to the reads of its disk, or these would never hear of a sync.
-func TestASyncMakesItsDiskContended(t *testing.T) {
+// Each wrapper of a node's files must lead to the reads of its disk, or these would never hear of a write.
+func TestAWriteMakesItsDiskContended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, err := (&DeferredSyncFS{FS: Watch(NewMem())}).Create("/f")
 		if err != nil {
@@ -83,13 +83,13 @@ func TestASyncMakesItsDiskContended(t *testing.T) {
 		}
 		c := coldReadsOf(&roomFile{File: f})
 		before := c.isContended()
-		if err := f.Sync(); err != nil {
+		if _, err := f.WriteAt([]byte{1}, 0); err != nil {
 			t.Fatal(err)
 		}
 		during := c.isContended()
 		time.Sleep(contendedTime)
 		if after := c.isContended(); before || !during || after {
-			t.Errorf("contended before a sync: %t, after it: %t, later: %t; want it only after the sync", before, during, after)
+			t.Errorf("contended before a write: %t, after it: %t, later: %t; want it only after the write", before, during, after)
 		}
 	})
 }

@@ -254,7 +254,7 @@ func (f *watchedFile) WriteAt(b []byte, offset int64) (int, error) {
 	f.watched.writes.begun.Add(1)
 	n, err := f.File.WriteAt(b, offset)
 	f.watched.writes.ended.Add(1)
-	f.watched.cold.written.Add(int64(n))
+	f.watched.cold.noteWrite(n)
 	f.watched.changes.ended.Add(1)
 	return n, err
 }
@@ -265,7 +265,7 @@ func (f *watchedFile) Sync() error {
 }
 
 func (f *watchedFile) writeSync(b []byte, at int64) error {
-	f.watched.cold.written.Add(int64(len(b)))
+	f.watched.cold.noteWrite(len(b))
 	start := f.watched.beginSync()
 	return f.watched.reportSync(start, WriteSync(f.File, b, at))
 }
