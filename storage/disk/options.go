@@ -118,7 +118,7 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	o.FS = cmp.Or(o.FS, vfs.OS)
 	o.Syncers = cmp.Or(o.Syncers, 32)
-	o.Openers = cmp.Or(o.Openers, defaultOpeners)
+	o.Openers = cmp.Or(o.Openers, 4*runtime.GOMAXPROCS(0))
 	o.OpenFiles = cmp.Or(o.OpenFiles, storage.DefaultOpenFiles)
 	intervals := Intervals{o.CheckpointInterval, o.RetentionInterval, o.ProducersInterval}.withDefaults()
 	o.CheckpointInterval, o.RetentionInterval, o.ProducersInterval = intervals.Checkpoint, intervals.Retention, intervals.Producers
@@ -171,5 +171,3 @@ type Report struct {
 	DamagedFiles []string
 	Replicas     map[wire.TopicIDPartition]storage.OpenReport
 }
-
-var defaultOpeners = 4 * runtime.GOMAXPROCS(0)

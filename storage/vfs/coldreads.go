@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage/base/platform"
+	"github.com/kraftgo/kraftgo/storage/base/spareprocs"
 )
 
 const (
@@ -126,7 +127,9 @@ func (c *coldReads) loadInPieces(fd int, from, bytes int64) {
 		platform.StartRead(fd, from, n)
 		waits := platform.IsKnownCold(fd, from+n/2)
 		platform.AwaitRead(fd, from, n)
-		c.release(n, waits, readSample{inFlight: inFlight, took: time.Since(began), written: c.written.Load() - written})
+		took := time.Since(began)
+		c.release(n, waits, readSample{inFlight: inFlight, took: took, written: c.written.Load() - written})
+		spareprocs.NoteWait(took)
 		from += n
 	}
 }

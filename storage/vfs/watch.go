@@ -5,6 +5,8 @@ import (
 	"iter"
 	"sync/atomic"
 	"time"
+
+	"github.com/kraftgo/kraftgo/storage/base/spareprocs"
 )
 
 // Watched is a file system that can detect that its disk hangs. A disk hangs if one of these is
@@ -135,6 +137,7 @@ func (w *Watched) beginSync() time.Time {
 func (w *Watched) endSync(start time.Time) time.Duration {
 	w.changes.ended.Add(1)
 	took := time.Since(start)
+	spareprocs.NoteWait(took)
 	w.syncTime.Add(int64(took))
 	w.cold.noteSync(took, w.syncs.ended.Add(1) == w.syncs.begun.Load())
 	return took

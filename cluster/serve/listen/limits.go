@@ -2,6 +2,7 @@ package listen
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,7 +43,7 @@ type Limiter struct {
 // NewLimiter returns a limiter with the limits l.
 func NewLimiter(l Limits) *Limiter {
 	// Half of the processors are left for records, replication and the quorum.
-	r := &Limiter{slots: newSlots(max(1, cores/2))}
+	r := &Limiter{slots: newSlots(max(1, runtime.GOMAXPROCS(0)/2))}
 	r.roster.bySource = map[source]map[*entry]struct{}{}
 	r.roster.byListener = map[string]int{}
 	r.roster.reachedAt = map[string]time.Time{}

@@ -31,7 +31,7 @@ func (c *Conn) handToSharedWriters() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.due = append(w.due, c)
-	if len(w.due)-w.next > w.running*connsPerWriter && (w.running == 0 || w.running < cores) {
+	if len(w.due)-w.next > w.running*connsPerWriter && (w.running == 0 || w.running < runtime.GOMAXPROCS(0)) {
 		w.running++
 		c.listener.running.Go(w.run) // the open connection keeps Listener.Close waiting until now
 	}
@@ -63,6 +63,3 @@ func (w *sharedWriters) take(conns []*Conn) int {
 	}
 	return n
 }
-
-// cores is read before a node adds processors for threads that wait for its disks.
-var cores = runtime.GOMAXPROCS(0)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
+	"github.com/kraftgo/kraftgo/storage/base/spareprocs"
 )
 
 // monitorSetting is a setting in GODEBUG. With it, the monitor thread of the Go runtime (sysmon)
@@ -25,16 +26,9 @@ import (
 //
 // The monitor takes processors from threads that have been in a system call for long. With this
 // setting it begins to do so up to 10 ms later. The delay matters where system calls take all
-// processors at once, so the setting is left out if there is only one processor. With more,
-// spareProcessors make up for those that wait for a disk.
+// processors at once, so the setting is left out if there is only one processor. With more, package
+// spareprocs makes up for those that slow syncs hold.
 const monitorSetting = "schedtrace=2147483647"
-
-// spareProcessors are added to GOMAXPROCS. The monitor misses system calls of a few milliseconds, so two syncs
-// would otherwise stop all other work on two idle cores. Limits that follow the number of cores must read
-// GOMAXPROCS when their package is initialized.
-const spareProcessors = 6
-
-var cores = runtime.GOMAXPROCS(0)
 
 // reexecute replaces the process of a node by a new one of the same program. The new process has
 // monitorSetting, and does not have a token, which contains the cluster's secret, in its arguments
@@ -50,7 +44,7 @@ func reexecute(env environ.Env, joins bool) {
 	if env.Execute == nil || err != nil {
 		return
 	}
-	runtime.GOMAXPROCS(cores + spareProcessors) // the new process comes here too
+	spareprocs.Enable() // the new process comes here too
 	arguments, environment, token := removeToken(os.Args, env.Variables)
 	changed := token != "" || len(environment) < len(env.Variables)
 	if token != "" && joins {
@@ -63,7 +57,7 @@ func reexecute(env environ.Env, joins bool) {
 		}
 		arguments = append(arguments, "--token-file", name)
 	}
-	if cores > 1 {
+	if runtime.GOMAXPROCS(0) > 1 {
 		extended, added := withMonitorSetting(environment)
 		environment, changed = extended, changed || added
 	}
