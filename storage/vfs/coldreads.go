@@ -27,6 +27,7 @@ type coldReads struct {
 	written   atomic.Int64 // to the disk, in all
 	writtenAt atomic.Int64 // in Unix nanoseconds
 	syncTime  atomic.Int64 // see nextSyncTime
+	pieces    operations   // for the detection of a disk that hangs
 	inFlight  atomic.Int64 // changes under mu
 
 	mu      sync.Mutex // a leaf lock
@@ -156,11 +157,13 @@ func (c *coldReads) release(bytes int64, hasWaited bool, s readSample) {
 		c.window = nextReadWindow(c.window, s, time.Duration(c.syncTime.Load()))
 	}
 	c.inFlight.Add(-bytes)
+	c.pieces.ended.Add(1)
 	c.admitWaitingLocked()
 }
 
 func (c *coldReads) admitWaitingLocked() {
 	for len(c.waiting) > 0 && c.inFlight.Load()+c.waiting[0].bytes <= c.window {
+		c.pieces.begun.Add(1)
 		c.waiting[0].admitted <- c.inFlight.Add(c.waiting[0].bytes)
 		c.waiting = slices.Delete(c.waiting, 0, 1)
 	}

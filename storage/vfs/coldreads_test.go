@@ -74,6 +74,25 @@ func TestAWaitingPieceFitsTheSmallestWindow(t *testing.T) {
 	}
 }
 
+// A read first waits for its pieces, so it no longer hangs in a call that the file counts.
+func TestAPieceThatHangsIsDetected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := Watch(NewMem())
+		hangsWithinAMinute := func() (hangs bool) {
+			stop := make(chan struct{})
+			time.AfterFunc(time.Minute, func() { close(stop) })
+			w.WatchForHang(stop, time.Second, 10*time.Second, func(time.Duration) { hangs = true })
+			<-stop
+			return hangs
+		}
+		n, _ := w.cold.admit(1)
+		during := hangsWithinAMinute()
+		if w.cold.release(n, false, readSample{}); !during || hangsWithinAMinute() {
+			t.Error("want a hang while a piece is in flight, and none after it")
+		}
+	})
+}
+
 // Each wrapper of a node's files must lead to the reads of its disk, or these would never hear of a write.
 func TestAWriteMakesItsDiskContended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -70,8 +70,8 @@ func (w *Watched) watchHangs(stop <-chan struct{}, period time.Duration, yield f
 		}
 		// The counts of ended operations are loaded first, so that they are never larger than those
 		// of begun ones.
-		changesEnded, readsEnded := w.changes.ended.Load(), w.reads.ended.Load()
-		changesBegun, readsBegun := w.changes.begun.Load(), w.reads.begun.Load()
+		changesEnded, readsEnded := w.changes.ended.Load(), w.reads.ended.Load()+w.cold.pieces.ended.Load()
+		changesBegun, readsBegun := w.changes.begun.Load(), w.reads.begun.Load()+w.cold.pieces.begun.Load()
 		a := w.Activity()
 		now := time.Since(start)
 		waited := max(
