@@ -45,6 +45,12 @@
 // point is the End of the log when the checkpoint began. After a crash, Open verifies only the
 // records from the recovery point on.
 //
+// # Cold reads
+//
+// A sync waits for the reads that the disk got before it. So while a disk is written to, a [Slice] that is not in
+// the page cache is loaded in pieces, within one window for the disk ([vfs.AwaitTurn]). Reading ahead shares this
+// window. The cleaner and the scrubber have one read in flight each, and rates of their own.
+//
 // # Compaction
 //
 // [Log.Clean] removes a record from a compacted log if the log has a newer record with the same

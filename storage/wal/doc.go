@@ -28,6 +28,9 @@
 // to wake another goroutine. Write returns after the durable functions for the staged bytes have
 // returned, unless another goroutine writes these bytes.
 //
+// ShouldBypass decides by the bytes that wait to become durable: those of the log, and those of the whole directory.
+// If the logs have enough for a sync each on average, all of them bypass, except for small appends.
+//
 // # What a log must ensure
 //
 // After a crash, [Replay] returns the bytes that were added. The log directory writes them into
