@@ -48,6 +48,9 @@ func sparseCommand(args []string) (err error) {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+	if *runs < 1 || b.length <= 0 {
+		return errors.New("-runs and -for must be above 0")
+	}
 	for text := range strings.SplitSeq(*idle, ",") {
 		n, err := strconv.Atoi(text)
 		if b.idleCounts = append(b.idleCounts, n); err != nil || n < 0 || !slices.IsSorted(b.idleCounts) {
