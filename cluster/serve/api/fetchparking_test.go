@@ -223,6 +223,7 @@ func (w *parkingWorld) visitsOf(c *parkingClient) int {
 
 func (w *parkingWorld) compareLeaders() {
 	for _, topic := range parkingTopics {
+		w.committed[topic] = max(w.committed[topic], w.partition(0, topic).HighWatermark())
 		w.compare("watermarks and proposal of "+topic, func(b *testBroker) any {
 			p := b.Partitions.PartitionByName(topic, 0)
 			return []any{p.HighWatermark(), p.LowWatermark(), p.ProposedISR()}

@@ -38,6 +38,7 @@ type parkingWorld struct {
 	durability map[string]replication.Durability
 	isDenied   map[string]bool
 	producer   map[string]wire.ProducerID // has an open transaction if it is odd
+	committed  map[string]wire.Offset     // the highest watermark so far; no leader lacks a record below it
 
 	areIneligible, isDoubtful, isCutOff atomic.Bool
 }
@@ -45,7 +46,7 @@ type parkingWorld struct {
 func newParkingWorld(t *testing.T, seed uint64) *parkingWorld {
 	w := &parkingWorld{
 		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 0)), assigned: map[string]*replica.Assignment{},
-		durability: map[string]replication.Durability{}, isDenied: map[string]bool{}, producer: map[string]wire.ProducerID{},
+		durability: map[string]replication.Durability{}, isDenied: map[string]bool{}, producer: map[string]wire.ProducerID{}, committed: map[string]wire.Offset{},
 		clients: []*parkingClient{
 			{name: "a consumer", follower: wire.NoBroker},
 			{name: "a read_committed consumer", follower: wire.NoBroker, isCommitted: true},
@@ -175,9 +176,17 @@ func (w *parkingWorld) append(topic string, origin storage.Origin, h batch.Heade
 	})
 }
 
-// respond plays the leader while broker 1 follows.
+// respond plays the leader while broker 1 follows. Each response changes one thing. Otherwise two sound brokers may
+// differ: a woken fetch races with the end of the validation, and a sync, which stores the high watermark, with its rise.
 func (w *parkingWorld) respond(topic string) {
 	hasRecord, diverges, commits := w.random.IntN(3) == 0, w.random.IntN(8) == 0, w.random.IntN(2) == 0
+	if w.respondWith(topic, false, diverges, false); !diverges {
+		w.respondWith(topic, false, false, commits)
+		w.respondWith(topic, hasRecord, false, false)
+	}
+}
+
+func (w *parkingWorld) respondWith(topic string, hasRecord, diverges, commits bool) {
 	w.onPartition(topic, func(p *replica.Partition) {
 		q, follows := p.NextFetch(2)
 		if !follows {
@@ -187,7 +196,7 @@ func (w *parkingWorld) respond(topic string) {
 		if commits {
 			response.HighWatermark = q.Offset
 		}
-		if diverges && q.Offset > p.HighWatermark() {
+		if diverges && q.Offset > w.committed[topic] {
 			response.Diverges, response.DivergingEpoch, response.DivergingEnd = true, q.LastEpoch, q.Offset-1
 		} else if hasRecord && q.Offset >= 0 {
 			records = w.record(batch.Template{BaseOffset: q.Offset, LeaderEpoch: q.Epoch})
