@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -44,7 +45,7 @@ func (m *member) fetchWide(wait time.Duration) string {
 
 // A fetch that waits for three seconds ends before a parked queue is visited anyway. So it gets only what wakes.
 func TestParkedQueuesWake(t *testing.T) {
-	s := newShareSite(t, nil)
+	s := newShareSite(t, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true"})
 	created, err := s.admin.CreateTopic(s.ctx, widePartitions, 1, nil, "t")
 	s.check(err)
 	s.node.AwaitMetadata()
@@ -81,6 +82,22 @@ func TestParkedQueuesWake(t *testing.T) {
 	time.AfterFunc(100*time.Millisecond, func() { written <- writeTo(9) })
 	check("after a record during the wait", math.MaxInt32*time.Millisecond/2, "partition 9, offset 0, delivery 1")
 	s.check(<-written)
+
+	// With these ACLs, the topic is no longer open to everyone.
+	allow := func(operations ...kadm.ACLOperation) *kadm.ACLBuilder {
+		return kadm.NewACLs().Allow("User:*").AllowHosts("*").Operations(operations...).Topics("t").ResourcePatternType(kadm.ACLPatternLiteral)
+	}
+	_, err = s.admin.CreateACLs(s.ctx, allow(kadm.OpRead, kadm.OpDelete))
+	s.check(err)
+	s.node.AwaitMetadata()
+	park()
+	_, err = s.admin.DeleteACLs(s.ctx, allow(kadm.OpRead))
+	s.check(err)
+	s.node.AwaitMetadata()
+	check("after the loss of the right to read", 3*time.Second, "TOPIC_AUTHORIZATION_FAILED")
+	_, err = s.admin.CreateACLs(s.ctx, allow(kadm.OpRead))
+	s.check(err)
+	s.node.AwaitMetadata()
 
 	park()
 	_, err = s.admin.DeleteTopic(s.ctx, "t")
