@@ -35,7 +35,11 @@ type queueMember struct {
 	client   *kgo.Client
 	epoch    int32
 	sessions map[int32]*shareSession // by broker
+	isWide   bool                    // its sessions are large enough to park
 }
+
+// widePadding is how many partitions that do not exist make a session wide.
+const widePadding = 16
 
 type shareSession struct {
 	epoch      int32
@@ -56,7 +60,7 @@ func (w *Workload) runMembers(ctx context.Context, random *rand.Rand) {
 			w.report(ruleRecovers, "share group", "%v", err)
 			return
 		}
-		m := &queueMember{Workload: w, id: fmt.Sprint("m", random.Uint32()), random: random, client: c, sessions: map[int32]*shareSession{}}
+		m := &queueMember{Workload: w, id: fmt.Sprint("m", random.Uint32()), random: random, client: c, sessions: map[int32]*shareSession{}, isWide: random.IntN(2) == 0}
 		for end := time.Now().Add(milliseconds(random, 3000, 15000)); time.Now().Before(end) && backoff.Sleep(ctx, milliseconds(random, 50, 500)); {
 			m.work(ctx)
 		}
@@ -157,7 +161,13 @@ func (m *queueMember) fetch(ctx context.Context, broker int32, s *shareSession, 
 				p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: d.offset, LastOffset: d.offset, AcknowledgeTypes: []int8{action}})
 			}
 		}
-		request.Topics, topics[l.topicID] = append(request.Topics, kmsg.ShareFetchRequestTopic{TopicID: l.topicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}}), name.topic
+		topics[l.topicID] = name.topic
+		if _, isKnown := s.partitions[name]; !isKnown || !m.isWide || len(p.AcknowledgementBatches) > 0 { // to name it wakes it
+			request.Topics = append(request.Topics, kmsg.ShareFetchRequestTopic{TopicID: l.topicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}})
+		}
+	}
+	for i := int32(1); i <= widePadding && m.isWide && s.epoch == 0; i++ {
+		request.Topics = append(request.Topics, kmsg.ShareFetchRequestTopic{TopicID: m.eventsID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: i}}})
 	}
 	// The broker's metadata may be older than that of the broker which has named it as the leader.
 	own, _ := m.leadersOf(ctx, m.client.Broker(int(broker)), queueTopics...)
