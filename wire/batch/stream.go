@@ -25,6 +25,8 @@ type Selection struct {
 	// MaxRecordBytes limits the length of such a record in a compressed batch. A value below 8 MiB
 	// counts as that.
 	MaxRecordBytes int
+	// KeyBytes, up to 32 KiB, is how much of the beginning of their keys the other records have at least.
+	KeyBytes int
 }
 
 // EachRecord calls visit with each record of h, which must be a whole batch, until visit returns
@@ -41,7 +43,7 @@ func (h Header) EachRecord(s Selection, visit func(r *Record) bool) error {
 // eachRecord is EachRecord that decompresses up to wholeBytes at once.
 func (h Header) eachRecord(wholeBytes int, s Selection, visit func(r *Record) bool) error {
 	err := h.forEachRecord(min(wholeBytes, expansionSteps[1].plainBytes), visit)
-	stream := recordStream{batch: h, needsContent: s.NeedsContent, visit: visit}
+	stream := recordStream{batch: h, needsContent: s.NeedsContent, keyBytes: s.KeyBytes, visit: visit}
 	// Most batches need little memory in pieces, and then leave the other slots free.
 	for i := 1; i < len(expansionSteps) && errors.Is(err, compress.ErrTooLarge); i++ {
 		err = stream.read(&expansionSteps[i], max(s.MaxRecordBytes, expansionSteps[1].plainBytes))
@@ -53,6 +55,7 @@ func (h Header) eachRecord(wholeBytes int, s Selection, visit func(r *Record) bo
 type recordStream struct {
 	batch        Header
 	needsContent func(wire.Offset) bool
+	keyBytes     int
 	visit        func(*Record) bool
 	visited      int32 // records; a second call of read passes over them
 }
@@ -69,13 +72,18 @@ func (s *recordStream) read(step *expansionStep, maxRecordBytes int) error {
 	defer plain.Close()
 	in, it := bufio.NewReaderSize(io.LimitReader(plain, maxStreamedBytes), 64<<10), s.batch.Iterate(nil)
 	var content []byte
+	key := []byte{} // an empty key is not nil
 	for i := range s.batch.Count() {
 		var r Record
-		size, err := it.peekRecord(in, &r)
+		size, err := it.peekRecord(in, &r, s.keyBytes)
 		if err != nil {
 			return err
 		}
 		if i < s.visited || s.needsContent == nil || !s.needsContent(r.Offset) {
+			if r.Key != nil { // it is in the buffer, which the next read overwrites
+				key = append(key[:0], r.Key...)
+				r.Key = key
+			}
 			_, err = in.Discard(size)
 		} else if limit := min(maxRecordBytes, step.plainBytes); size > limit {
 			return fmt.Errorf("%w: the record at offset %d has %d bytes, and the limit is %d", compress.ErrTooLarge, r.Offset, size, limit)
@@ -108,8 +116,8 @@ func (s *recordStream) read(step *expansionStep, maxRecordBytes int) error {
 // timestamp delta, offset delta.
 const maxRecordHeadBytes = 1 + binary.MaxVarintLen64 + binary.MaxVarintLen32
 
-// peekRecord reads the length of the next record, and sets the record's offset and time.
-func (it *Iterator) peekRecord(in *bufio.Reader, r *Record) (size int, _ error) {
+// peekRecord reads the length of the next record, and sets the record's offset and time, and some bytes of its key.
+func (it *Iterator) peekRecord(in *bufio.Reader, r *Record, keyBytes int) (size int, _ error) {
 	length, err := binary.ReadVarint(in)
 	if err != nil {
 		return 0, fmt.Errorf("%w: the records end too soon: %w", ErrRecords, err)
@@ -117,12 +125,17 @@ func (it *Iterator) peekRecord(in *bufio.Reader, r *Record) (size int, _ error) 
 	if length < 0 || length != int64(int32(length)) {
 		return 0, fmt.Errorf("%w: record of %d bytes", ErrRecords, length)
 	}
-	head, err := in.Peek(int(min(length, maxRecordHeadBytes)))
+	head, err := in.Peek(int(min(length, maxRecordHeadBytes+binary.MaxVarintLen32+int64(keyBytes))))
 	if err != nil {
 		return 0, fmt.Errorf("%w: record of %d bytes is cut short: %w", ErrRecords, length, err)
 	}
 	c := cursor{b: head}
-	if it.readHead(&c, r); c.bad {
+	if it.readHead(&c, r); keyBytes > 0 {
+		if n := int(c.varint()); n >= 0 {
+			r.Key = c.b[:min(n, keyBytes, len(c.b))]
+		}
+	}
+	if c.bad {
 		return 0, fmt.Errorf("%w: record of %d bytes does not parse", ErrRecords, length)
 	}
 	return int(length), nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 	"runtime"
 	"slices"
 	"testing"
@@ -40,7 +41,7 @@ func allocatedBy(f func()) int {
 
 // readSelected returns the offsets that are visited, and checks the content of those that are needed.
 func readSelected(t *testing.T, h Header, sizes []int, maxRecordBytes int, needed ...wire.Offset) (visited int, err error) {
-	err = h.EachRecord(Selection{func(o wire.Offset) bool { return slices.Contains(needed, o) }, maxRecordBytes}, func(r *Record) bool {
+	err = h.EachRecord(Selection{NeedsContent: func(o wire.Offset) bool { return slices.Contains(needed, o) }, MaxRecordBytes: maxRecordBytes}, func(r *Record) bool {
 		isWhole := string(r.Key) == "key" && bytes.Count(r.Value, []byte{byte(r.Offset)}) == sizes[r.Offset] && r.HeaderCount() == 1
 		if r.Offset != wire.Offset(visited) || r.Timestamp != wire.Timestamp(visited) || slices.Contains(needed, r.Offset) && !isWhole {
 			t.Errorf("record %d has offset %d, time %d and %d bytes; want it as written", visited, r.Offset, r.Timestamp, r.ContentBytes())
@@ -147,5 +148,28 @@ func TestAConversionHidesNoDamage(t *testing.T) {
 	h[len(h)-50] ^= 1
 	if set, err := ToLegacy(nil, h, 1, 0, 1<<20); !errors.Is(err, ErrCRC) {
 		t.Errorf("a damaged batch is converted to %d bytes, %v; want ErrCRC", len(set), err)
+	}
+}
+
+func TestKeysOfLargeRecordsAreReadWithoutTheirValues(t *testing.T) {
+	keys := [][]byte{nil, {}, []byte("key"), bytes.Repeat([]byte("long"), 5<<20), []byte("last")}
+	var b Builder
+	b.Reset(Template{Codec: CodecZstd})
+	for _, key := range keys {
+		if err := b.Append(0, key, make([]byte, 3<<20), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h, err := b.Finish()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got [][]byte
+	err = h.EachRecord(Selection{KeyBytes: 6}, func(r *Record) bool {
+		got = append(got, bytes.Clone(r.Key))
+		return true
+	})
+	if keys[3] = keys[3][:6]; err != nil || !reflect.DeepEqual(got, keys) {
+		t.Errorf("got the keys %.10q (%v), want %q", got, err, keys)
 	}
 }
