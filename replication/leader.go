@@ -121,6 +121,9 @@ type Leader struct {
 	// acksOneEnd is the end of the records that may have been acknowledged with acks=1. These include
 	// all records from before this epoch.
 	acksOneEnd wire.Offset
+
+	isDraining    func() bool
+	transferSince time.Duration // when this leader has learnt of the pending transfer
 }
 
 // progress is what the leader knows of a follower. The first fetch with a newer broker epoch resets
@@ -159,6 +162,8 @@ type LeaderConfig struct {
 	LagMax        time.Duration // replica.lag.time.max.ms
 	Eligible      func(wire.BrokerID, wire.BrokerEpoch) bool
 	Now           time.Duration
+	// IsDraining reports whether clients hold something that the next leader could not take over. It may be nil.
+	IsDraining func() bool
 }
 
 // NewLeader returns the state at the start of a leader epoch. Every follower has the time LagMax,
@@ -167,7 +172,7 @@ func NewLeader(c LeaderConfig) *Leader {
 	l := &Leader{
 		id: c.ID, assigned: c.Assigned, epochStart: c.OwnMarks.End, durability: c.Durability, lagMax: c.LagMax,
 		eligible: c.Eligible, ownMarks: c.OwnMarks, followers: map[wire.BrokerID]*progress{}, highWatermark: min(c.HighWatermark, c.OwnMarks.End),
-		acksOneEnd: c.OwnMarks.End,
+		acksOneEnd: c.OwnMarks.End, isDraining: c.IsDraining, transferSince: c.Now,
 	}
 	l.trackFollowers(c.Now)
 	l.advanceWatermark(c.Now)
@@ -252,6 +257,9 @@ func (l *Leader) UpdateAssignment(now time.Duration, a Assignment) bool {
 	if a.Transfer.IsPending {
 		// No event would repeat the confirmation of an idle partition after the pause.
 		l.nextProposalAt = 0
+	}
+	if !l.assigned.Transfer.IsPending {
+		l.transferSince = now
 	}
 	for id, f := range l.followers {
 		if slices.Contains(l.assigned.InSync, id) && !slices.Contains(a.InSync, id) {
@@ -423,7 +431,7 @@ func (l *Leader) Propose(now time.Duration) *Proposal {
 		synced = l.durability == Fsync
 		mustPropose = mustPropose || l.EnoughInSync() && (l.assigned.Unconfirmed || synced)
 	}
-	transfer := l.confirmedTransfer(isr)
+	transfer := l.confirmedTransfer(now, isr)
 	if !mustPropose && !transfer.IsPending {
 		return nil
 	}

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"slices"
+	"time"
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
@@ -37,12 +38,21 @@ func (l *Leader) nextLeaderHas(end wire.Offset) bool {
 
 // confirmedTransfer returns the pending transfer if the next leader is in isr and has every
 // acknowledged record, and otherwise the zero value.
-func (l *Leader) confirmedTransfer(isr []wire.BrokerID) Transfer {
+func (l *Leader) confirmedTransfer(now time.Duration, isr []wire.BrokerID) Transfer {
 	t := l.assigned.Transfer
-	if t.IsPending && slices.Contains(isr, t.To) && (l.nextLeaderHas(l.acksOneEnd) || mutant.TransferBeforeCatchUp.On()) {
+	if t.IsPending && !l.awaitsDrain(now) && slices.Contains(isr, t.To) && (l.nextLeaderHas(l.acksOneEnd) || mutant.TransferBeforeCatchUp.On()) {
 		return t
 	}
 	return Transfer{}
+}
+
+// maxDrainTime is well within the controller's timeout for a transfer. The next leader catches up meanwhile.
+const maxDrainTime = 2 * time.Second
+
+// awaitsDrain reports whether the pending transfer waits for [LeaderConfig.IsDraining]. That of a slow leader does
+// not, since its producers wait for the change.
+func (l *Leader) awaitsDrain(now time.Duration) bool {
+	return l.isDraining != nil && l.isDraining() && now-l.transferSince < maxDrainTime && !slices.Contains(l.assigned.Slow, l.id)
 }
 
 // GainsByTransfer reports whether this leader has producers with acks=1, and a successor in sync.

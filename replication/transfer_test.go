@@ -2,6 +2,7 @@ package replication
 
 import (
 	"testing"
+	"time"
 
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -61,5 +62,27 @@ func TestNewMetadataRepeatsARefusedConfirmationAtOnce(t *testing.T) {
 	l.ProposalRefused(0, refused) // the response can also come after the metadata
 	if l.Propose(0) == nil {
 		t.Error("got no proposal, want a confirmation")
+	}
+}
+
+func TestATransferWaitsBrieflyForADrain(t *testing.T) {
+	both := []wire.BrokerID{1, 2}
+	for name, test := range map[string]struct {
+		isDraining    bool
+		slow          []wire.BrokerID
+		after         time.Duration
+		wantsProposal bool
+	}{
+		"draining": {true, nil, maxDrainTime - 1, false}, "drained": {false, nil, 0, true},
+		"too late": {true, nil, maxDrainTime, true}, "a slow leader": {true, []wire.BrokerID{1}, 0, true},
+	} {
+		a := Assignment{Replicas: both, InSync: both, Slow: test.slow}
+		l := NewLeader(LeaderConfig{ID: 1, Assigned: a, Eligible: allEligible, LagMax: time.Hour, IsDraining: func() bool { return test.isDraining }})
+		a.PartitionEpoch, a.Transfer = 1, Transfer{true, 2}
+		l.UpdateAssignment(time.Minute, a)
+		l.UpdateAssignment(time.Minute+test.after, a)
+		if p := l.Propose(time.Minute + test.after); (p != nil) != test.wantsProposal {
+			t.Errorf("%s: got the proposal %v; want one: %v", name, p, test.wantsProposal)
+		}
 	}
 }

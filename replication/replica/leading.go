@@ -198,3 +198,18 @@ func (p *Partition) IsTransferPending() bool {
 	defer p.mu.Unlock()
 	return p.mu.leader != nil && p.mu.leader.Assigned().Transfer.IsPending
 }
+
+// BeginDrain makes a planned leader change wait, for a short time, until EndDrain is called.
+func (p *Partition) BeginDrain() { p.drains.Add(1) }
+
+// EndDrain must follow each call of BeginDrain. It calls no one back, so its caller may hold locks of its own.
+func (p *Partition) EndDrain() {
+	if p.drains.Add(-1) == 0 && p.IsTransferPending() {
+		go func() {
+			p.mu.Lock()
+			woken := p.updateMarksLocked()
+			p.mu.Unlock()
+			woken.run()
+		}()
+	}
+}

@@ -141,6 +141,7 @@ type Partition struct {
 	refusals atomic.Int64 // appends that did not reach the log
 
 	role        atomic.Uint32           // see Role; changes under mu
+	drains      atomic.Int32            // see BeginDrain
 	parkedCount atomic.Int32            // of mu.parkedConsumers and mu.parkedFollowers
 	fetcher     atomic.Pointer[fetcher] // that copies to this replica; nil: none does
 
@@ -272,7 +273,7 @@ func (p *Partition) Lead(a replication.Assignment) {
 	p.mu.tierWait = nil
 	p.mu.leader = replication.NewLeader(replication.LeaderConfig{
 		ID: p.env.Broker, Assigned: a, OwnMarks: own, HighWatermark: max(wire.Offset(p.watermark.Load()), p.log.LocalStart()),
-		Durability: s.Durability, LagMax: p.env.lagMax(), Eligible: p.env.Eligible, Now: p.env.Now(),
+		Durability: s.Durability, LagMax: p.env.lagMax(), Eligible: p.env.Eligible, Now: p.env.Now(), IsDraining: func() bool { return p.drains.Load() > 0 },
 	})
 	p.mu.notifiedEnd = own.End
 	woken := p.updateMarksLocked()
