@@ -37,7 +37,7 @@ func roomOf(k Kind, memory int64, s Settings, used *Bytes) room {
 		}
 	}
 	switch k {
-	case Members: // every release has enforced this bound
+	case Members, Queues: // every release has enforced the first bound, and the second refuses no client
 		return room{used: used[k], bound: memory / apartDivisor, isEnforced: true}
 	case Series: // a scrape keeps nothing, so it may borrow all that is free
 		return room{used: used[k], bound: max(memory/apartDivisor, shared.bound-shared.used), isEnforced: shared.isEnforced}

@@ -12,6 +12,7 @@ const (
 	Access
 	Members
 	Series
+	Queues
 	kindCount
 )
 
@@ -53,6 +54,8 @@ var kinds = [kindCount]struct {
 		remedy: "make the application close its consumers"},
 	Series: {name: "metrics", what: "metrics of topics and of groups without members", isApart: true,
 		remedy: "delete unused topics and groups"},
+	Queues: {name: "queues", what: "the look-ahead of ordered queues", isApart: true,
+		remedy: "find the keys that many records wait for with 'kraftgo group describe'; until then, other keys wait too"},
 }
 
 // String returns the kind's name in settings, metrics and reports.

@@ -153,3 +153,11 @@ func (l *Ledger) Prepare(k Kind, bytes int64) {
 		l.measure()
 	}
 }
+
+// Bound returns the bound of a kind whose owner keeps within it by itself, and refuses no client.
+func (l *Ledger) Bound(k Kind) int64 {
+	s := l.opts.Settings()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return roomOf(k, l.opts.MemoryBytes, s, &l.mu.used).bound
+}

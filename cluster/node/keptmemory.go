@@ -52,6 +52,9 @@ func (k *keptMeter) measure() bounds.Bytes {
 	count, groupBytes := k.node.coordinators.groups.Kept()
 	used[bounds.Groups] = bounds.AfterFailover(count*bounds.GroupBytes+groupBytes, image.Topic(control.OffsetsTopic), self)
 	used[bounds.Members] = k.handlers.GroupMemory.Held()
+	if s := k.node.shares.Load(); s != nil {
+		used[bounds.Queues] = s.KeptBytes()
+	}
 	return used
 }
 

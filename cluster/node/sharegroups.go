@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
+	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/node/settings"
 	"github.com/kraftgo/kraftgo/cluster/serve/api"
@@ -29,6 +30,7 @@ func (g *shareGroups) open(n *Node, handlers *api.Broker) {
 		Settings: func(m *metadata.Image) *settings.ShareGroups { return &live.In(handlers.Settings, m).Groups.Shares },
 		Call:     n.connections.client.Shares, CreateTopics: handlers.Cluster.CreateTopics, MaxSessionPartitions: maxSessionPartitions(memory.Limit()),
 		NewProducerID: handlers.ProducerIDs.Next, MayCopy: handlers.MayCopy, AgreedTime: n.clock.Now, Duties: n.duties,
+		MemoryBound: func() int64 { return handlers.Bounds.Bound(bounds.Queues) },
 	})
 	g.Store(handlers.Shares)
 	n.metrics.AddShareMetrics(func() []metrics.ShareStats {
@@ -75,6 +77,7 @@ func (g *shareGroups) stats(ctx context.Context, all []groups.SharedBy, image *m
 			sum := &stats[len(stats)-1]
 			sum.Waiting, sum.InFlight, sum.Delayed = sum.Waiting+s.Waiting, sum.InFlight+s.InFlight, sum.Delayed+s.Delayed
 			sum.Dead, sum.DeadPending, sum.Lost = sum.Dead+s.Dead, sum.DeadPending+s.DeadPending, sum.Lost+s.Lost
+			sum.IsOrdered, sum.Blocked = s.IsOrdered, sum.Blocked+s.Blocked
 			sum.IsComplete = sum.IsComplete && (s.IsComplete || s.Start < 0)
 			if s.Lag() > 0 {
 				sum.OldestAge.Add(backlog.Age(s.Oldest, time.Now()))

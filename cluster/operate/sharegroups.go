@@ -26,6 +26,9 @@ type ShareRecords struct {
 	DeadPending int64 `json:"deadPending"`
 	// Lost counts the offsets that retention has ever deleted before their delivery or dead letter.
 	Lost int64 `json:"lost"`
+	// Blocked is set only in an ordered queue. It counts those of Waiting that wait for an earlier record with their
+	// key, as far as the leader has looked ahead.
+	Blocked *int64 `json:"blocked,omitempty"`
 }
 
 func (r *ShareRecords) add(other ShareRecords) {
@@ -35,6 +38,9 @@ func (r *ShareRecords) add(other ShareRecords) {
 	r.Dead += other.Dead
 	r.DeadPending += other.DeadPending
 	r.Lost += other.Lost
+	if other.Blocked != nil {
+		r.Blocked = new(*cmp.Or(r.Blocked, new(int64)) + *other.Blocked)
+	}
 }
 
 // readShareDetails sets Share, Problem, WithheldBy and BehindMillis from the tagged fields of a partition.
@@ -44,6 +50,9 @@ func (p *GroupPartition) readShareDetails(tags *kmsg.Tags, now time.Time) {
 		return
 	}
 	p.Share = &ShareRecords{Waiting: d.Waiting, InFlight: d.InFlight, Delayed: d.Delayed, Dead: d.Dead, DeadPending: d.DeadPending, Lost: d.Lost}
+	if d.IsOrdered {
+		p.Share.Blocked = &d.Blocked
+	}
 	p.Problem, p.WithheldBy = d.Problem, d.WithheldBy
 	p.setBehind(d.Oldest, now)
 }

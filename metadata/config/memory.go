@@ -11,6 +11,7 @@ var memoryKeys = []Key{
 	memoryKey("access", "ACLs, users, tokens, quotas and settings", sharesMemory),
 	memoryKey("members", "members of groups", "a sixteenth of its memory"),
 	memoryKey("metrics", "the metrics of topics and of groups without members", sharesMemory+", but at least a sixteenth of its memory"),
+	memoryKey("queues", "the look-ahead of ordered queues, and the batches that members of share groups split", "a sixteenth of its memory").fromLevel(7),
 }
 
 const sharesMemory = "what is free of cluster.memory.percent"
@@ -18,4 +19,9 @@ const sharesMemory = "what is free of cluster.memory.percent"
 func memoryKey(kind, what, byDefault string) Key {
 	return Key{Name: "cluster.memory." + kind + ".bytes", Scope: Broker, Type: Long, Default: "0", Min: 0, Max: 1 << 50, Dynamic: ClusterWide,
 		Level: 5, Origin: Kraftgo, Doc: "A node's memory for " + what + ". 0 means " + byDefault + "."}
+}
+
+func (k Key) fromLevel(level int16) Key {
+	k.Level = level
+	return k
 }

@@ -15,6 +15,12 @@ const (
 	DeadLettersEnabled = "errors.deadletterqueue.group.enable"
 )
 
+// ShareOrdering is the setting that makes a share group an ordered queue, with the value OrderByKey.
+const (
+	ShareOrdering = "kraftgo.share.ordering"
+	OrderByKey    = "key"
+)
+
 // shareBrokerSettings are the broker settings for share groups (KIP-932).
 var shareBrokerSettings = []Key{
 	{Name: "group.share.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt, Dynamic: ClusterWide, Level: 1, ChangeLevel: 3, Origin: Kafka, Doc: "After how long without a heartbeat a member of a share group is removed, in milliseconds."},
@@ -49,6 +55,7 @@ var shareGroupSettings = []Key{
 	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Level: 3, Origin: Kafka, Mirror: CopyUnlessSet, Export: Include, Doc: "Whether a member may renew the lock of a record."},
 	{Name: DeadLetterTopic, Type: String, Verify: verifyDeadLetterTopic, Level: 3, Origin: Kafka, Mirror: CopyWithACLs, Export: Include, Doc: "The topic that gets a letter for each dead record. Empty: dead records are only counted."},
 	{Name: DeadLettersCopy, Type: Boolean, Default: "false", Level: 3, Origin: Kafka, Mirror: CopyWithACLs, Export: Include, Doc: "Whether a dead letter has the key, value and headers of its record."},
+	{Name: ShareOrdering, Type: String, Default: "none", OneOf: []string{"none", OrderByKey}, Level: 7, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "With key, a record is delivered only when all earlier records with its key in its partition are finished."},
 	{Name: "kraftgo.share.retry.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Level: 3, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "How long a record waits before it is delivered again, in milliseconds."},
 	{Name: "kraftgo.share.retry.max.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Level: 3, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "The delay doubles with each delivery, up to so many milliseconds. 0: it stays the same."},
 }

@@ -46,15 +46,15 @@ func AreValid(list []Acknowledgement, isRenewal bool) bool {
 
 // Acknowledge applies all acknowledgements of a member, or none. They must have passed [AreValid].
 // Offsets below the start are finished already, and are ignored.
-func (q *Queue) Acknowledge(now wire.Timestamp, c *Config, member string, list []Acknowledgement) Refusal {
+func (q *Queue) Acknowledge(now wire.Timestamp, c *Config, name string, list []Acknowledgement) Refusal {
 	var edits []edit
-	start := q.start()
+	start, m := q.start(), q.members[name]
 	for _, a := range list {
 		if a.LastOffset < start {
 			continue
 		}
 		first := max(a.FirstOffset, start)
-		if refusal := q.checkHolder(member, first, a.LastOffset); refusal.Code != wire.ErrNone {
+		if refusal := q.checkHolder(m, first, a.LastOffset); refusal.Code != wire.ErrNone {
 			return refusal
 		}
 		if n := len(edits); n > 0 && edits[n-1].last >= first {
@@ -75,6 +75,7 @@ func (q *Queue) Acknowledge(now wire.Timestamp, c *Config, member string, list [
 			}
 		}
 	}
+	before := q.InFlight()
 	q.rewrite(edits, func(s *span, e *edit) bool {
 		switch e.action {
 		case Release:
@@ -88,13 +89,17 @@ func (q *Queue) Acknowledge(now wire.Timestamp, c *Config, member string, list [
 		q.version++
 		return false
 	})
+	if answered := before - q.InFlight(); answered > 0 {
+		m.note(answered, int64(now-m.busySince))
+		m.busySince, m.usedAt = now, now
+	}
 	return Refusal{}
 }
 
 var notAcquired = Refusal{wire.ErrInvalidRecordState, "The batch cannot be acknowledged. The batch is not in the acquired state."}
 
 // checkHolder refuses offsets that a member does not hold. The texts are those of Kafka.
-func (q *Queue) checkHolder(member string, first, last wire.Offset) Refusal {
+func (q *Queue) checkHolder(m *member, first, last wire.Offset) Refusal {
 	switch {
 	case len(q.spans) == 0:
 		return Refusal{wire.ErrInvalidRecordState, "Batch record not found. The request batch offsets are not found in the cache."}
@@ -107,7 +112,7 @@ func (q *Queue) checkHolder(member string, first, last wire.Offset) Refusal {
 		if i == len(q.spans) || q.spans[i].First > first || q.spans[i].State != Acquired || q.spans[i].grant != 0 {
 			return notAcquired
 		}
-		if q.spans[i].member != member {
+		if m == nil || q.spans[i].member != m {
 			return Refusal{wire.ErrInvalidRecordState, "Member is not the owner of batch record"}
 		}
 		first = q.spans[i].Last + 1

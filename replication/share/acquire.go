@@ -18,8 +18,8 @@ type Log interface {
 	// offset is never lower than in the last call.
 	Batch(from wire.Offset) (Batch, bool)
 	// Send adds the batch that was returned last to the response, unless it is there. It returns false if
-	// there is no room for it.
-	Send() bool
+	// there is no room for it. With isPart, other members are to get the rest of the batch.
+	Send(isPart bool) bool
 }
 
 // Request is what a member asks for.
@@ -30,6 +30,9 @@ type Request struct {
 	IsExact bool
 	// BatchSize is the number of records at which a range of the response ends with its batch.
 	BatchSize int64
+
+	End     wire.Offset // of what the fetch may read
+	Waiting []string    // the members whose fetches wait for records of this partition
 }
 
 // Delivery is a range of the response.
@@ -42,16 +45,44 @@ type Delivery struct {
 // Their locks begin with [Queue.Confirm].
 type Grant struct {
 	id         uint64
+	member     *member
 	Deliveries []Delivery
 	Records    int64
 }
 
-// candidates yields the records that may be delivered now. The last range has no end.
-func (q *Queue) candidates(c *Config) iter.Seq[span] {
-	limit := endless
-	if q.IsFull(c) {
-		limit = q.start() + wire.Offset(c.MaxLocks) - 1
+// deliveryLimit returns the last offset that may be delivered now.
+func (q *Queue) deliveryLimit(c *Config) wire.Offset {
+	switch {
+	case q.IsFull(c):
+		return q.start() + wire.Offset(c.MaxLocks) - 1
+	case q.waitsForFront(c):
+		return q.end - 1
 	}
+	return endless
+}
+
+// candidates yields the records that may be delivered now. In an unordered queue, the last range has no end.
+func (q *Queue) candidates(c *Config) iter.Seq[span] {
+	if q.order != nil {
+		return q.unblocked(q.due(c))
+	}
+	return q.due(c)
+}
+
+// countReady returns the number of candidates below end. It stops counting when it has enough.
+func (q *Queue) countReady(c *Config, end wire.Offset, enough int64) (n int64) {
+	for s := range q.candidates(c) {
+		if n >= enough || s.First >= end {
+			break
+		}
+		n += int64(min(s.Last+1, end) - s.First)
+	}
+	return n
+}
+
+// due yields the candidates, and the records that wait only for their keys.
+func (q *Queue) due(c *Config) iter.Seq[span] {
+	limit := q.deliveryLimit(c)
 	return func(yield func(span) bool) {
 		for _, s := range q.spans[q.summarize().firstDue:] {
 			if s.Last = min(s.Last, limit); s.Len() <= 0 || s.State == Available && s.Due == 0 && !yield(s) {
@@ -64,14 +95,16 @@ func (q *Queue) candidates(c *Config) iter.Seq[span] {
 	}
 }
 
-// Next returns the offset at which the next delivery would begin; false: none may begin now.
+// Next returns the offset at which the next delivery or scan would begin; false: none may begin now.
 func (q *Queue) Next(c *Config) (wire.Offset, bool) {
-	if q.summarize().inFlight < c.MaxLocks {
-		for s := range q.candidates(c) {
-			return s.First, true
-		}
+	if q.InFlight() >= c.MaxLocks {
+		return 0, false
 	}
-	return 0, false
+	for s := range q.candidates(c) {
+		return s.First, true
+	}
+	scan, ok := q.NextScan(c)
+	return scan.First, ok
 }
 
 // suspects returns how many records that have failed several times may be delivered together, and
@@ -97,6 +130,7 @@ type acquisition struct {
 	// No further batch is begun at wanted records, and none is continued at most.
 	wanted, most int64
 	sentTo       wire.Offset // the end of the last batch in the response
+	isShare      bool        // most is the member's fair share
 	grant        Grant
 	edits        []edit
 }
@@ -108,7 +142,16 @@ func (q *Queue) Acquire(c *Config, r Request, log Log) Grant {
 	if r.IsExact {
 		a.most = min(a.most, r.MaxRecords)
 	}
+	share := q.fairShare(c, &r)
+	a.most, a.isShare = min(a.most, share), share != unlimited
+	voidsLeft := c.MaxLocks/4 + 1 // each may split a range of blocked records
 	for s := range q.candidates(c) {
+		if s.isVoid {
+			if a.edits, voidsLeft = append(a.edits, edit{s.First, s.Last, Gap}), voidsLeft-1; voidsLeft == 0 {
+				break
+			}
+			continue
+		}
 		suspects := s.suspects(c)
 		if suspects > 0 && a.grant.Records > 0 {
 			break
@@ -131,15 +174,28 @@ func (q *Queue) Acquire(c *Config, r Request, log Log) Grant {
 	}
 	q.version++
 	q.lastGrant++
-	a.grant.id = q.lastGrant
+	a.grant.id, a.grant.member = q.lastGrant, q.holder(r.Member)
 	q.rewrite(a.edits, func(s *span, e *edit) bool {
-		s.State, s.member, s.grant, s.Due = Acquired, r.Member, q.lastGrant, Never
+		s.State, s.member, s.grant, s.Due = Acquired, a.grant.member, q.lastGrant, Never
 		if s.Deliveries++; s.setSize == 0 {
 			s.setSize = int64(e.last-e.first) + 1
 		}
 		return e.action != Gap
 	})
 	return a.grant
+}
+
+// holder returns a member that is about to get records.
+func (q *Queue) holder(name string) *member {
+	m := q.members[name]
+	if m == nil {
+		m = &member{}
+		q.members[name] = m
+	}
+	if m.usedAt = q.now; m.held == 0 {
+		m.busySince = 0
+	}
+	return m
 }
 
 // take adds the records of a range to the grant. It reports whether it has reached the range's end.
@@ -158,11 +214,13 @@ func (a *acquisition) take(r Range) bool {
 		last := min(b.Last, r.Last)
 		if b.IsSkipped {
 			a.edits = append(a.edits, edit{from, last, Gap})
-		} else if a.log.Send() {
-			last, a.sentTo = min(last, from+wire.Offset(a.most-a.grant.Records)-1), b.Last
-			a.add(Delivery{from, last, r.Deliveries + 1})
 		} else {
-			return false
+			last = min(last, from+wire.Offset(a.most-a.grant.Records)-1)
+			if !a.log.Send(a.isShare && (from > b.First || last < b.Last)) {
+				return false
+			}
+			a.sentTo = b.Last
+			a.add(Delivery{from, last, r.Deliveries + 1})
 		}
 		from = last + 1
 	}
@@ -182,6 +240,9 @@ func (a *acquisition) add(d Delivery) {
 
 // Confirm begins the locks of a grant, whose records are sent now.
 func (q *Queue) Confirm(now wire.Timestamp, c *Config, g Grant) {
+	if g.Records > 0 && g.member.busySince == 0 {
+		g.member.busySince = now
+	}
 	for _, d := range g.Deliveries {
 		for i := q.search(d.First); i < len(q.spans) && q.spans[i].First <= d.Last; i++ {
 			if s := &q.spans[i]; s.grant == g.id {
@@ -201,7 +262,7 @@ func (q *Queue) Undo(g Grant) {
 	q.version++
 	q.rewrite(everything, func(s *span, _ *edit) bool {
 		if s.grant == g.id && g.id != 0 {
-			s.State, s.member, s.grant, s.Due, s.Deliveries = Available, "", 0, 0, s.Deliveries-1
+			s.State, s.member, s.grant, s.Due, s.Deliveries = Available, nil, 0, 0, s.Deliveries-1
 		}
 		return true
 	})

@@ -5,7 +5,7 @@ import "testing"
 // BenchmarkStep is what a leader does for one acknowledgement beside a thousand ranges in flight.
 func BenchmarkStep(b *testing.B) {
 	c := &Config{LockDuration: 1000, MaxDeliveries: 5, MaxLocks: 10_000, MaxRanges: 5000, MayRenew: true}
-	q, batches := New(c, Progress{}), batchesOf(2000, 5)
+	q, batches := New(1, c, Progress{}), batchesOf(2000, 5)
 	for i := range batches {
 		batches[i].IsSkipped = i%2 == 1
 	}
@@ -20,7 +20,7 @@ func BenchmarkStep(b *testing.B) {
 		}
 		q.Next(c)
 		q.DeadRecords(1)
-		q.NextDue()
+		q.NextDue(c)
 		p = q.Progress()
 		stored = AppendRanges(stored[:0], p.Ranges)
 	}

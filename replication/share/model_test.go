@@ -3,6 +3,7 @@ package share
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/wire"
@@ -25,7 +26,7 @@ func (l *testLog) Batch(from wire.Offset) (Batch, bool) {
 	return Batch{}, false
 }
 
-func (l *testLog) Send() bool {
+func (l *testLog) Send(bool) bool {
 	if n := len(l.sent); n > 0 && l.sent[n-1] == l.current {
 		return true
 	} else if n == l.room {
@@ -37,7 +38,9 @@ func (l *testLog) Send() bool {
 
 // offsetModel is what must become of one offset.
 type offsetModel struct {
-	isRecord           bool // else it is a hole, a marker or aborted
+	isRecord           bool   // else it is a hole, a marker or aborted
+	key                uint64 // 0: none
+	isRemoved          bool   // by compaction, after the model has begun to follow it
 	isFinished, isGone bool
 	state              State
 	deliveries         int16
@@ -48,6 +51,7 @@ type offsetModel struct {
 // model runs a queue beside a plain list of offsets.
 type model struct {
 	*testing.T
+	seed    uint64
 	random  *rand.Rand
 	config  Config
 	queue   *Queue
@@ -58,11 +62,13 @@ type model struct {
 	grants  []Grant // not confirmed yet
 	dead    int64
 	lost    int64 // only records
+	keys    uint64
+	scanned func() // ends the scan that is under way; nil: none is
 }
 
 func (m *model) broken(format string, args ...any) {
 	m.Helper()
-	m.Fatalf("broken: "+format, args...)
+	m.Fatalf("seed %d: broken: %s", m.seed, fmt.Sprintf(format, args...))
 }
 
 func (m *model) produce() {
@@ -71,7 +77,7 @@ func (m *model) produce() {
 	}
 	b := Batch{First: wire.Offset(len(m.offsets)), IsSkipped: m.random.IntN(6) == 0}
 	for range 1 + m.random.IntN(1<<m.random.IntN(6)) {
-		m.offsets = append(m.offsets, offsetModel{isRecord: !b.IsSkipped})
+		m.offsets = append(m.offsets, offsetModel{isRecord: !b.IsSkipped, key: m.random.Uint64N(1 + m.keys)})
 	}
 	b.Last = wire.Offset(len(m.offsets) - 1)
 	m.batches = append(m.batches, b)
@@ -120,21 +126,28 @@ func (m *model) member() string { return fmt.Sprint("m", m.random.IntN(3)) }
 
 func (m *model) acquire() {
 	r := Request{Member: m.member(), MaxRecords: 1 + m.random.Int64N(30), IsExact: m.random.IntN(2) == 0, BatchSize: m.random.Int64N(20)}
-	log, first, inFlight := &testLog{batches: m.batches, room: 1 + m.random.IntN(6)}, wire.Offset(-1), int64(0)
+	if r.End = wire.Offset(len(m.offsets)); m.random.IntN(4) == 0 {
+		r.Waiting = []string{m.member()}
+	}
+	log, first, inFlight, mayWait := &testLog{batches: m.batches, room: 1 + m.random.IntN(6)}, wire.Offset(-1), int64(0), false
 	m.each(func(at wire.Offset, o *offsetModel) {
-		if o.state == Acquired {
-			inFlight++
+		if o.state == Acquired && o.member != "" {
+			inFlight, mayWait = inFlight+1, mayWait || o.member == r.Member && r.Waiting != nil
 		} else if first < 0 && o.state == Available && o.due <= m.now {
 			first = at
 		}
 	})
 	isFull := m.queue.IsFull(&m.config)
 	g := m.queue.Acquire(&m.config, r, log)
+	m.each(func(at wire.Offset, o *offsetModel) { // a removed record may be finished without a delivery
+		o.isFinished = o.isRemoved && o.state == Available && m.queue.isFinished(at)
+	})
 	switch {
-	case g.Records == 0 && first >= 0 && inFlight < m.config.MaxLocks && !isFull, g.Records > 0 && g.Deliveries[0].First != first:
-		m.broken("the first record that is due is delivered: it is %d, and %+v are", first, g.Deliveries)
 	case g.Records > 0 && inFlight >= m.config.MaxLocks || inFlight+g.Records > 2*m.config.MaxLocks || r.IsExact && g.Records > r.MaxRecords:
 		m.broken("the limits hold: %+v gets %d records beside %d", r, g.Records, inFlight)
+	case m.config.IsOrdered:
+	case g.Records == 0 && first >= 0 && inFlight < m.config.MaxLocks && !isFull && !mayWait, g.Records > 0 && g.Deliveries[0].First != first:
+		m.broken("the first record that is due is delivered: it is %d, and %+v are", first, g.Deliveries)
 	}
 	for _, d := range g.Deliveries {
 		for at := d.First; at <= d.Last; at++ {
@@ -145,6 +158,7 @@ func (m *model) acquire() {
 			if !o.isRecord || o.isFinished || o.state != Available || o.due > m.now || d.Count != o.deliveries+1 {
 				m.broken("only records that are due are delivered: %d with count %d at %d, which is %+v", at, d.Count, m.now, *o)
 			}
+			m.checkOrder(at)
 			o.state, o.deliveries, o.member, o.due = Acquired, d.Count, r.Member, Never
 		}
 	}
@@ -240,10 +254,14 @@ func (m *model) changeLeader() {
 	if p.Ranges, err = DecodeRanges(AppendRanges(nil, p.Ranges), p.End); err != nil {
 		m.Fatal(err)
 	}
-	m.queue, m.grants = New(&m.config, p), nil
+	m.queue, m.grants, m.scanned = New(m.now, &m.config, p), nil, nil
 	m.each(func(_ wire.Offset, o *offsetModel) {
-		if o.state == Acquired {
-			o.state, o.deliveries, o.due = Available, min(o.deliveries, m.config.MaxDeliveries-1), 0
+		if o.state != Acquired {
+			return
+		}
+		o.deliveries, o.member, o.due = min(o.deliveries, m.config.MaxDeliveries-1), "", m.now+wire.Timestamp(m.config.LockDuration)+1
+		if !m.config.IsOrdered {
+			o.state, o.due = Available, 0
 		}
 	})
 }
@@ -257,7 +275,9 @@ func (m *model) compare() {
 	stored := map[wire.Offset]Range{}
 	for _, r := range p.Ranges {
 		for at := r.First; at <= r.Last; at++ {
-			stored[at] = r
+			if m.offsets[at].isRecord || r.State != Available || m.keys == 0 { // an ordered queue may have skipped it
+				stored[at] = r
+			}
 		}
 	}
 	m.each(func(at wire.Offset, o *offsetModel) {
@@ -271,33 +291,44 @@ func (m *model) compare() {
 	}
 }
 
+func newModel(t *testing.T, seed uint64) *model {
+	random := rand.New(rand.NewPCG(seed, 0))
+	m := &model{T: t, seed: seed, random: random, now: 1000, config: Config{
+		LockDuration: 100, MaxDeliveries: int16(2 + random.IntN(5)), MaxLocks: 3 + random.Int64N(40), MaxRanges: 2 + random.IntN(60), MayRenew: true,
+		HasDeadLetters: random.IntN(3) > 0, RetryDelay: 20 * random.Int64N(3), MaxRetryDelay: 150 * random.Int64N(2),
+	}}
+	m.queue = New(m.now, &m.config, Progress{})
+	return m
+}
+
+// run takes random steps: those of all queues, and some more.
+func (m *model) run(more, moreRare []func()) {
+	steps := append(more, m.produce, m.produce, m.acquire, m.acquire, m.acquire, m.endGrant, m.endGrant, m.endGrant, m.endGrant, m.acknowledge, m.acknowledge, m.acknowledge, m.bury)
+	rare := append(moreRare, m.release, m.changeLeader, func() { m.now += 100 }, func() { m.start += wire.Offset(m.random.IntN(len(m.offsets)-int(m.start)+1) / 2) })
+	for range 400 {
+		list := steps
+		if m.random.IntN(10) == 0 {
+			list = rare
+		}
+		m.take(list[m.random.IntN(len(list))])
+	}
+}
+
+func (m *model) take(step func()) {
+	m.now += wire.Timestamp(m.random.IntN(5))
+	m.advance()
+	queue, before, version := m.queue, m.queue.Progress(), m.queue.Version()
+	before.Ranges = slices.Clone(before.Ranges)
+	step()
+	if p := queue.Progress(); queue == m.queue && version == queue.Version() && (p.End != before.End || p.Dead != before.Dead || p.Lost != before.Lost || !slices.Equal(p.Ranges, before.Ranges)) {
+		m.broken("each change is stored: %v has become %v in the same version", before, p)
+	}
+	m.advance()
+	m.compare()
+}
+
 func TestModel(t *testing.T) {
 	for seed := range uint64(300) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		m := &model{T: t, random: random, now: 1000, config: Config{
-			LockDuration: 100, MaxDeliveries: int16(2 + random.IntN(5)), MaxLocks: 3 + random.Int64N(40), MaxRanges: 2 + random.IntN(60), MayRenew: true,
-			HasDeadLetters: random.IntN(3) > 0, RetryDelay: 20 * random.Int64N(3), MaxRetryDelay: 150 * random.Int64N(2),
-		}}
-		m.queue = New(&m.config, Progress{})
-		steps := []func(){m.produce, m.produce, m.acquire, m.acquire, m.acquire, m.endGrant, m.endGrant, m.endGrant, m.endGrant, m.acknowledge, m.acknowledge, m.acknowledge, m.bury}
-		rare := []func(){m.release, m.changeLeader, func() { m.now += 100 }, func() { m.start += wire.Offset(random.IntN(len(m.offsets)-int(m.start)+1) / 2) }}
-		for range 400 {
-			m.now += wire.Timestamp(random.IntN(5))
-			m.advance()
-			before, version := fmt.Sprint(m.queue.Progress()), m.queue.Version()
-			queue, list := m.queue, steps
-			if random.IntN(10) == 0 {
-				list = rare
-			}
-			list[random.IntN(len(list))]()
-			if queue == m.queue && version == queue.Version() && before != fmt.Sprint(queue.Progress()) {
-				m.broken("each change is stored: %s has become %v in the same version", before, queue.Progress())
-			}
-			m.advance()
-			m.compare()
-		}
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
-		}
+		newModel(t, seed).run(nil, nil)
 	}
 }

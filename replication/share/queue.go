@@ -17,6 +17,9 @@ type Config struct {
 	MaxRanges      int
 	MayRenew       bool
 	HasDeadLetters bool
+	ReadsCommitted bool
+	IsOrdered      bool // a record is delivered only when all earlier ones with its key are finished
+	LookAhead      LookAhead
 	// RetryDelay is how long a record waits after its first delivery. It doubles with each further
 	// one, as long as it is below MaxRetryDelay.
 	RetryDelay, MaxRetryDelay int64
@@ -36,9 +39,10 @@ const endless = wire.Offset(math.MaxInt64 - 1)
 // span is a range with what is not stored of it.
 type span struct {
 	Range
-	member  string // who has acquired the records
-	grant   uint64 // of a delivery that is not sent yet; else 0
-	setSize int64  // how many records were delivered with these at first; 0: not known
+	member  *member // who has acquired the records; nil also if an earlier leader has delivered them
+	grant   uint64  // of a delivery that is not sent yet; else 0
+	setSize int64   // how many records were delivered with these at first; 0: not known
+	isVoid  bool    // only for a candidate: it is known to have no records
 }
 
 // Queue has the unfinished records of one group in one partition.
@@ -50,12 +54,17 @@ type Queue struct {
 	lastGrant    uint64
 	ranges       []Range // the memory of the last Progress
 	summary      summary
+	now          wire.Timestamp // of the last call of Advance
+	members      map[string]*member
+	isShared     bool   // see fairShare
+	order        *order // nil: the queue is unordered
 }
 
 // summary has what each step needs to know of all spans.
 type summary struct {
 	isCurrent           bool
-	inFlight            int64
+	inFlight            int64 // the records that members hold
+	available           int   // spans
 	nextDue             wire.Timestamp
 	firstDue, firstDead int // indexes; past the end: there is none
 	hasDelays           bool
@@ -67,14 +76,19 @@ func (q *Queue) summarize() *summary {
 		return &q.summary
 	}
 	sum := summary{isCurrent: true, nextDue: Never, firstDue: len(q.spans), firstDead: len(q.spans)}
+	for _, m := range q.members {
+		m.held = 0
+	}
 	for i := range q.spans {
 		switch s := &q.spans[i]; {
 		case s.State == Acquired:
-			sum.inFlight, sum.nextDue = sum.inFlight+int64(s.Last-s.First)+1, min(sum.nextDue, s.Due)
+			if sum.nextDue = min(sum.nextDue, s.Due); s.member != nil {
+				sum.inFlight, s.member.held = sum.inFlight+s.Len(), s.member.held+s.Len()
+			}
 		case s.State.IsDead():
 			sum.firstDead = min(sum.firstDead, i)
 		case s.Due == 0:
-			sum.firstDue = min(sum.firstDue, i)
+			sum.firstDue, sum.available = min(sum.firstDue, i), sum.available+1
 		default:
 			sum.hasDelays, sum.nextDue = true, min(sum.nextDue, s.Due)
 		}
@@ -84,11 +98,16 @@ func (q *Queue) summarize() *summary {
 }
 
 // New returns the queue that continues a stored one.
-func New(c *Config, p Progress) *Queue {
-	q := &Queue{end: p.End, dead: p.Dead, lost: p.Lost}
+func New(now wire.Timestamp, c *Config, p Progress) *Queue {
+	q := &Queue{end: p.End, dead: p.Dead, lost: p.Lost, members: map[string]*member{}}
 	for _, r := range p.Ranges {
 		if r.State == Acquired {
-			r.State, r.Deliveries = Available, min(r.Deliveries, c.MaxDeliveries-1)
+			r.Deliveries = min(r.Deliveries, c.MaxDeliveries-1)
+			if c.IsOrdered && !mutant.ForgetLocks.On() {
+				r.Due = lockEnd(now, c) // the member that has the record may work on
+			} else {
+				r.State = Available
+			}
 		}
 		q.spans = appendSpan(q.spans, span{Range: r})
 	}
@@ -131,9 +150,11 @@ func (q *Queue) IsFull(c *Config) bool { return len(q.spans) >= c.MaxRanges }
 // IsIdle reports whether no record is acquired or dead. Such a queue can be made again from its
 // progress without a loss.
 func (q *Queue) IsIdle() bool {
-	sum := q.summarize()
-	return sum.inFlight == 0 && sum.firstDead == len(q.spans)
+	return !slices.ContainsFunc(q.spans, func(s span) bool { return s.State != Available })
 }
+
+// InFlight returns the number of records that members can acknowledge.
+func (q *Queue) InFlight() int64 { return q.summarize().inFlight }
 
 // continues reports whether b follows a, and is in the same state.
 func continues(a, b *Range) bool {
@@ -203,7 +224,7 @@ func (q *Queue) fail(now wire.Timestamp, c *Config, s *span) bool {
 		return q.kill(c, s, Exhausted)
 	}
 	q.version++
-	s.State, s.member, s.Due = Available, "", 0
+	s.State, s.member, s.Due = Available, nil, 0
 	if delay := c.delay(s.Deliveries); delay > 0 {
 		s.Due = now + delay
 	}
@@ -214,32 +235,36 @@ func (q *Queue) fail(now wire.Timestamp, c *Config, s *span) bool {
 func (q *Queue) kill(c *Config, s *span, cause State) bool {
 	q.version++
 	q.dead += s.Len()
-	s.State, s.member, s.Due = cause, "", 0
+	s.State, s.member, s.Due = cause, nil, 0
 	return c.HasDeadLetters
 }
 
 // Release ends all deliveries to a member as failed.
-func (q *Queue) Release(now wire.Timestamp, c *Config, member string) {
-	q.rewrite(everything, func(s *span, _ *edit) bool {
-		return s.State != Acquired || s.member != member || s.grant != 0 || q.fail(now, c, s)
-	})
+func (q *Queue) Release(now wire.Timestamp, c *Config, name string) {
+	if m := q.members[name]; m != nil {
+		q.rewrite(everything, func(s *span, _ *edit) bool { return s.member != m || s.grant != 0 || q.fail(now, c, s) })
+	}
 }
 
 // Advance ends the locks and delays whose time is over, and gives up the records below the start of the
 // log. It must be called before each other change.
 func (q *Queue) Advance(now wire.Timestamp, c *Config, logStart wire.Offset) {
+	q.now = now
+	q.followMode(c)
 	for i, hasDelays := 0, q.summarize().hasDelays; hasDelays && i < len(q.spans); i++ {
 		// The setting may be lower now, or the last leader's clock was ahead.
 		if s := &q.spans[i]; s.State == Available && s.Due > now+c.delay(s.Deliveries) {
 			s.Due, q.summary.isCurrent = now+c.delay(s.Deliveries), false
 		}
 	}
-	if q.NextDue() <= now {
+	if q.summarize().nextDue <= now {
 		q.rewrite(everything, func(s *span, _ *edit) bool {
 			if s.Due == 0 || s.Due > now {
 				return true
 			}
-			s.Due = 0
+			if s.Due = 0; s.member != nil {
+				s.member.pace = pace{} // it has got too much
+			}
 			return s.State != Acquired || q.fail(now, c, s)
 		})
 	}
@@ -261,8 +286,13 @@ func (q *Queue) Advance(now wire.Timestamp, c *Config, logStart wire.Offset) {
 	}
 }
 
-// NextDue returns when the next lock or delay ends, or [Never].
-func (q *Queue) NextDue() wire.Timestamp { return q.summarize().nextDue }
+// NextDue returns when the next lock or delay ends, or the wait for the first record, or [Never].
+func (q *Queue) NextDue(c *Config) wire.Timestamp {
+	if q.waitsForFront(c) {
+		return min(q.summarize().nextDue, q.order.frontSince+stuckTime)
+	}
+	return q.summarize().nextDue
+}
 
 // DeadRecords returns the first ranges of dead records, with at most a number of offsets in all.
 func (q *Queue) DeadRecords(most int64) []Range { return q.DeadRecordsFrom(0, most) }

@@ -38,7 +38,7 @@ func TestRecordsThatKeepFailingComeInSmallerSets(t *testing.T) {
 		want    string
 	}{{5, 7, "[7 7 7 3 1]"}, {10, 32, "[32 32 32 32 32 16 8 4 2 1]"}, {3, 10, "[10 10 1]"}, {2, 10, "[10 10]"}} {
 		c := &Config{LockDuration: 1000, MaxDeliveries: test.limit, MaxLocks: 100, MaxRanges: 100}
-		q, sizes := New(c, Progress{}), []int64{}
+		q, sizes := New(1, c, Progress{}), []int64{}
 		for range test.limit {
 			sizes = append(sizes, deliver(q, 1, c, batchesOf(1, test.records)).Records)
 			q.Release(1, c, "m")
@@ -51,7 +51,7 @@ func TestRecordsThatKeepFailingComeInSmallerSets(t *testing.T) {
 
 func TestOneHeldRecordStopsNothing(t *testing.T) {
 	c := &Config{LockDuration: 1000, MaxDeliveries: 5, MaxLocks: 100, MaxRanges: 10}
-	q, batches := New(c, Progress{}), batchesOf(1000, 10)
+	q, batches := New(1, c, Progress{}), batchesOf(1000, 10)
 	for g := deliver(q, 1, c, batches); g.Records > 0; g = deliver(q, 1, c, batches) {
 		answer(t, q, c, max(g.Deliveries[0].First, 1), g.Deliveries[0].Last, Accept)
 	}
@@ -62,14 +62,14 @@ func TestOneHeldRecordStopsNothing(t *testing.T) {
 
 func TestFullQueueWaitsForItsFirstRecords(t *testing.T) {
 	c := &Config{LockDuration: 1000, MaxDeliveries: 5, MaxLocks: 10, MaxRanges: 20, RetryDelay: 500}
-	q, batches := New(c, Progress{}), batchesOf(1000, 2)
+	q, batches := New(1, c, Progress{}), batchesOf(1000, 2)
 	for g := deliver(q, 1, c, batches); g.Records > 0; g = deliver(q, 1, c, batches) {
 		for o := g.Deliveries[0].First; o <= g.Deliveries[0].Last; o++ {
 			answer(t, q, c, o, o, []Action{Release, Accept}[o%2])
 		}
 	}
-	if p := q.Progress(); !q.IsFull(c) || p.End != 40 || q.NextDue() != 501 {
-		t.Fatalf("the queue stops at %d, and is due at %d; want a full one at 40, due at 501", p.End, q.NextDue())
+	if p := q.Progress(); !q.IsFull(c) || p.End != 40 || q.NextDue(c) != 501 {
+		t.Fatalf("the queue stops at %d, and is due at %d; want a full one at 40, due at 501", p.End, q.NextDue(c))
 	}
 	g := deliver(q, 501, c, batches)
 	if g.Records != 5 {
@@ -105,7 +105,7 @@ func TestCount(t *testing.T) {
 
 func TestExtremeOffsetsAreRefused(t *testing.T) {
 	c := &Config{LockDuration: 1000, MaxDeliveries: 5, MaxLocks: 100, MaxRanges: 10}
-	q := New(c, Progress{})
+	q := New(1, c, Progress{})
 	deliver(q, 1, c, batchesOf(1, 5))
 	for _, a := range []Acknowledgement{{0, math.MaxInt64, []Action{Accept}}, {math.MinInt64, 2, []Action{Accept, Accept}}, {-1, math.MaxInt64, []Action{Accept, Accept}}} {
 		if list := []Acknowledgement{a}; AreValid(list, false) && q.Acknowledge(1, c, "m", list).Code == wire.ErrNone {

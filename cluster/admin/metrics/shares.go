@@ -14,7 +14,9 @@ type ShareStats struct {
 	OldestAge                                           backlog.Oldest
 	IsWithheld                                          bool // its content, from dead letters
 	Problems                                            int
-	// IsComplete is false if a leader has not answered. Waiting, Lost and OldestAge may be too low then, and
+	IsOrdered                                           bool
+	Blocked                                             int64
+	// IsComplete is false if a leader has not answered. Waiting, Blocked, Lost and OldestAge may be too low then, and
 	// are left out.
 	IsComplete bool
 }
@@ -34,17 +36,18 @@ var (
 	shareWaiting     = shareDesc("records_waiting", "Records that a share group has not got yet, or gets again.")
 	shareInFlight    = shareDesc("records_in_flight", "Records that members of a share group hold.")
 	shareDelayed     = shareDesc("records_delayed", "Records that wait for the delay before their next delivery.")
+	shareBlocked     = shareDesc("records_blocked", "Records of an ordered queue that wait for an earlier one with their key, as far as the broker has looked ahead.")
 	shareDeadPending = shareDesc("dead_letters_pending", "Dead records whose letters are not written yet.")
 	shareOldest      = shareDesc("oldest_record_age_seconds", "Age of the oldest record that a share group has not finished; 0 if there is none. It is left out if the age is not known.")
 	shareWithheld    = shareDesc("content_withheld", "1 if dead letters lack the content of their records, since the user who asked for it may not read the topic.")
-	shareProblems    = shareDesc("partitions_with_problem", "Partitions whose dead letters cannot be written, or that have too many ranges of unfinished records.")
+	shareProblems    = shareDesc("partitions_with_problem", "Partitions whose dead letters cannot be written, that have too many ranges of unfinished records, or that a key stalls.")
 	shareDead        = shareDesc("records_dead_total", "Records that were rejected, or whose last delivery has failed.")
 	shareLost        = shareDesc("records_lost_total", "Offsets that were deleted before their delivery or dead letter.")
 )
 
 // Describe implements [prometheus.Collector].
 func (shareCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{shareWaiting, shareInFlight, shareDelayed, shareDeadPending, shareOldest, shareProblems, shareWithheld, shareDead, shareLost} {
+	for _, d := range []*prometheus.Desc{shareWaiting, shareInFlight, shareDelayed, shareBlocked, shareDeadPending, shareOldest, shareProblems, shareWithheld, shareDead, shareLost} {
 		ch <- d
 	}
 }
@@ -64,6 +67,9 @@ func (c shareCollector) Collect(ch chan<- prometheus.Metric) {
 		add(shareDead, prometheus.CounterValue, float64(s.Dead))
 		if s.IsComplete {
 			add(shareWaiting, prometheus.GaugeValue, float64(s.Waiting))
+			if s.IsOrdered {
+				add(shareBlocked, prometheus.GaugeValue, float64(s.Blocked))
+			}
 			if s.OldestAge.IsKnown() {
 				add(shareOldest, prometheus.GaugeValue, s.OldestAge.Age.Seconds())
 			}

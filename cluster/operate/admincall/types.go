@@ -43,6 +43,9 @@ type SharePartition struct {
 	Problem string         `json:"problem"`
 	// WithheldBy is the principal for whose lack of rights dead letters have no content.
 	WithheldBy string `json:"withheld_by,omitempty"`
+	IsOrdered  bool   `json:"ordered,omitempty"`
+	// Blocked counts the waiting records that the leader knows to wait for an earlier one with their key.
+	Blocked int64 `json:"blocked,omitempty"`
 }
 
 // RegistryRequest is a request of the schema registry's REST API. The URL has a path and a query.

@@ -209,7 +209,11 @@ func (b *Broker) replyToShareFetch(r *listen.Request, a shares.Response, softwar
 			pieces, pieceStart = append(pieces, listen.Piece{Bytes: w[pieceStart:len(w):len(w)]}), len(w)
 		}
 		for k := range p.Records {
-			pieces = append(pieces, listen.Piece{File: &p.Records[k]})
+			if part := &p.Records[k]; part.Excerpt != nil {
+				pieces = append(pieces, listen.Piece{Bytes: part.Excerpt})
+			} else {
+				pieces = append(pieces, listen.Piece{File: &part.File})
+			}
 		}
 		w = wire.AppendArrayLength(w, len(p.Deliveries), true)
 		for _, d := range p.Deliveries {

@@ -11,6 +11,9 @@
 // To acquire records, the leader reads only the headers of their batches. The locks begin when the
 // state is committed. Dead letters are written after the response.
 //
+// For an ordered queue the leader also reads the keys (lookahead.go), and a planned leader change waits for its
+// members (drain.go). Members that share a batch get only their own records of it (excerpts.go).
+//
 // In a large session, fetches skip the queues that have delivered all records (parking.go).
 //
 // # What if

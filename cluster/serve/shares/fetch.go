@@ -1,10 +1,10 @@
 package shares
 
 import (
+	"cmp"
 	"context"
 	"time"
 
-	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -23,11 +23,14 @@ type attempt struct {
 	isOpening  bool // a queue waits for its state
 	hasMore    bool // a log was not read to its end
 	hasError   bool // the client must learn of an error at once
+	// patience is the least [share.Queue.Patience] of the queues; 0: none has one.
+	patience time.Duration
 }
 
 // fetch acquires records, and waits until there are some, or the time is over.
 func (e *exchange) fetch(added map[wire.TopicIDPartition]bool) {
 	began := time.Now()
+	defer e.setWaiting(false)
 	e.checkStates(e.targets, added)
 	for isFirst := true; ; isFirst = false {
 		isLate := time.Since(began) >= e.MaxWait
@@ -36,6 +39,9 @@ func (e *exchange) fetch(added map[wire.TopicIDPartition]bool) {
 			e.parkIdle()
 		}
 		e.s.store(e.Group)
+		if a.hasRecords {
+			e.setWaiting(false)
+		}
 		if a.hasRecords && (e.confirm(e.targets) || e.storing.Err() != nil) || a.hasError {
 			return
 		}
@@ -43,10 +49,14 @@ func (e *exchange) fetch(added map[wire.TopicIDPartition]bool) {
 		if a.isOpening || a.hasRecords || a.hasMore {
 			wait = max(wait, openWait-time.Since(began))
 		}
-		if isLate && wait <= 0 || e.fetching.Err() != nil || e.s.ctx.Err() != nil {
+		if a.patience > 0 {
+			wait = min(wait, a.patience-time.Since(began))
+		}
+		if (isLate || a.patience > 0) && wait <= 0 || e.fetching.Err() != nil || e.s.ctx.Err() != nil {
 			return
 		}
 		if !a.hasMore && !a.hasRecords && wait > 0 {
+			e.setWaiting(true)
 			e.wait(e.targets, wait)
 		}
 		if e.fetching.Err() != nil {
@@ -110,42 +120,50 @@ func (e *exchange) acquire(targets []target, isLate bool) (a attempt) {
 			a.hasError = true
 		}
 	}
-	a.hasError = a.hasError || refused == e.partitionCount
+	a.hasError = a.hasError || refused == len(e.partitions)
 	request, bytesLeft := e.Request.Request, e.MaxBytes
 	if e.MinBytes > 1 && !isLate && !a.hasError && e.bytesToDeliver(targets) < int64(min(e.MinBytes, e.MaxBytes)) {
 		return a
 	}
 	for k := 0; k < len(targets) && (!a.hasRecords || request.MaxRecords > 0 && bytesLeft > 0); k++ {
-		t := &targets[(k+int(e.Epoch))%len(targets)]
-		q := t.queue
-		if q == nil {
-			continue
+		if t := &targets[(k+int(e.Epoch))%len(targets)]; t.queue != nil {
+			bytesLeft = e.acquireFrom(t, request, bytesLeft, &a)
+			request.MaxRecords -= t.grant.Records
 		}
-		var isOpen bool
-		t.ticket, isOpen = q.step(e.settings, func(wire.Timestamp) {
-			q.usedAt = time.Now()
-			limit := t.highWatermark
-			if e.settings.readsCommitted {
-				limit = t.partition.Log().LastStableOffset(limit)
-			}
-			if next, ok := q.machine.Next(&e.settings.Config); !ok || next >= limit || bytesLeft <= 0 {
-				return
-			}
-			r := newReader(t.partition.Log(), limit, e.settings.readsCommitted, bytesLeft, !a.hasRecords)
-			t.grant = q.machine.Acquire(&e.settings.Config, request, r)
-			t.Records, bytesLeft, a.hasMore = r.finish(), r.bytesLeft, a.hasMore || r.hasMore
-			t.pending = r.pending
-			if r.err != nil && t.grant.Records == 0 {
-				if t.Code, a.hasError = q.checkLeads(t.partition), true; t.Code == wire.ErrNone {
-					t.Code = wire.ErrKafkaStorageError
-					e.s.opts.Logs.ReadFailed(t.partition, r.from, r.err)
-				}
-			}
-		})
-		request.MaxRecords -= t.grant.Records
-		a.hasRecords, a.isOpening = a.hasRecords || t.grant.Records > 0, a.isOpening || !isOpen
 	}
 	return a
+}
+
+// acquireFrom acquires records of one queue. It returns how many bytes the response may still take.
+func (e *exchange) acquireFrom(t *target, request share.Request, bytesLeft int, a *attempt) int {
+	q, c := t.queue, e.settings
+	var unreadable *unreadableError
+	if c.IsOrdered {
+		unreadable = e.lookAhead(t, a)
+	}
+	var isOpen bool
+	t.ticket, isOpen = q.step(c, func(wire.Timestamp) {
+		q.usedAt, request.End = time.Now(), t.limit(c)
+		if next, ok := q.machine.Next(&c.Config); ok && next < request.End && bytesLeft > 0 && q.mayGrant(c, t.partition) {
+			r := newReader(t.partition.Log(), request.End, c, bytesLeft, !a.hasRecords)
+			request.Waiting = e.s.waitingFor(e.Group, t.ID)
+			t.grant = q.machine.Acquire(&c.Config, request, r)
+			t.Records, bytesLeft, a.hasMore = r.finish(), r.bytesLeft, a.hasMore || r.hasMore
+			t.pending, unreadable = cmp.Or(r.pending, t.pending), cmp.Or(r.unreadable(), unreadable)
+		}
+		patience := time.Duration(q.machine.Patience(e.Member, request.End)) * time.Millisecond
+		if t.isImpatient = patience > 0; t.isImpatient {
+			a.patience = min(patience, cmp.Or(a.patience, patience))
+		}
+	})
+	if unreadable != nil && t.grant.Records == 0 {
+		if t.Code, a.hasError = q.checkLeads(t.partition), true; t.Code == wire.ErrNone {
+			t.Code = wire.ErrKafkaStorageError
+			e.s.opts.Logs.ReadFailed(t.partition, unreadable.offset, unreadable.error)
+		}
+	}
+	a.hasRecords, a.isOpening = a.hasRecords || t.grant.Records > 0, a.isOpening || !isOpen
+	return bytesLeft
 }
 
 // findQueue sets the queue of a target, or its code. It notes what [exchange.wait] compares with.
@@ -215,64 +233,20 @@ func (e *exchange) confirm(targets []target) (hasRecords bool) {
 			if t.Deliveries != nil && e.Connection.Err() == nil && e.s.isOpen(e.session) {
 				t.queue.machine.Confirm(now, &e.settings.Config, t.grant)
 				t.partition.Traffic().RecordsOut.Add(t.grant.Records)
-				for k := range t.Records {
-					t.partition.Traffic().BytesOut.Add(int64(t.Records[k].Len()))
-				}
 				hasRecords = true
 				return
 			}
 			t.queue.machine.Undo(t.grant)
 			for k := range t.Records {
-				t.Records[k].Release()
+				t.Records[k].File.Release()
 			}
 			t.Records, t.Deliveries = nil, nil
 		})
 		t.grant = share.Grant{}
+		e.makeExcerpts(t)
+		for k := range t.Records {
+			t.partition.Traffic().BytesOut.Add(int64(t.Records[k].Len()))
+		}
 	}
 	return hasRecords
-}
-
-// wait returns when a partition may have records for the fetch, or after a time.
-func (e *exchange) wait(targets []target, timeout time.Duration) {
-	wake := make(chan struct{}, 1)
-	logs := replica.NewFetchWait(true, func() { signal(wake) })
-	eachQueue := func(f func(*target)) {
-		for i := range targets {
-			if targets[i].queue != nil {
-				f(&targets[i])
-			}
-		}
-	}
-	eachQueue(func(t *target) {
-		if logs.Watch(t.partition, t.highWatermark); t.pending != nil {
-			logs.WatchContext(t.pending)
-		}
-	})
-	if !logs.Start(timeout) {
-		return
-	}
-	e.s.mu.Lock()
-	if k := &e.session.parking; e.fetching.Err() == nil { // otherwise the session's next fetch may be waiting
-		if k.wake = wake; k.wakeups != e.wakeups {
-			signal(wake)
-		}
-	}
-	eachQueue(func(t *target) {
-		if t.queue.waiting == nil {
-			t.queue.waiting = map[chan struct{}]struct{}{}
-		}
-		if t.queue.waiting[wake] = struct{}{}; t.queue.wakeups != t.wakeups || t.queue.dropped != wire.ErrNone {
-			signal(wake)
-		}
-	})
-	e.s.mu.Unlock()
-	select {
-	case <-wake:
-	case <-e.fetching.Done():
-	case <-e.s.ctx.Done():
-	}
-	logs.Cancel()
-	e.s.mu.Lock()
-	eachQueue(func(t *target) { delete(t.queue.waiting, wake) })
-	e.s.mu.Unlock()
 }

@@ -31,14 +31,18 @@ func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Statu
 	var progress []share.Progress
 	out := make([][]Status, len(all))
 	for i, g := range all {
+		var orderedGroup []byte
+		if s.settingsOf(g.Group).IsOrdered {
+			orderedGroup = []byte(g.Group)
+		}
 		for k := range g.States {
 			p, err := progressOf(&g.States[k])
 			status := Status{Partition: g.States[k].Partition, Start: p.Start()}
-			status.SharePartition = admincall.SharePartition{Oldest: wire.NoTimestamp, Problem: g.States[k].Problem}
+			status.SharePartition = admincall.SharePartition{Oldest: wire.NoTimestamp, Problem: g.States[k].Problem, IsOrdered: orderedGroup != nil}
 			if err != nil {
 				status.Problem = fmt.Sprintf("the stored state does not decode (%v); reset the group in this partition", err)
 			}
-			out[i], progress, list = append(out[i], status), append(progress, p), append(list, lookup{Partition: status.Partition, Offset: max(status.Start, 0)})
+			out[i], progress, list = append(out[i], status), append(progress, p), append(list, lookup{Partition: status.Partition, Offset: max(status.Start, 0), OrderedGroup: orderedGroup})
 		}
 	}
 	positions, now := s.look(ctx, list, statusTimeout, false), wire.Timestamp(s.timeOfDay().UnixMilli())
@@ -54,11 +58,11 @@ func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Statu
 				status.Counts = p.Count(now, min(p.End, 0), p.End)
 				continue
 			}
-			if c.readsCommitted {
+			if c.ReadsCommitted {
 				at.End = at.Stable
 			}
 			if status.Counts = p.Count(now, at.Start, at.End); status.Lag() > 0 {
-				status.Oldest = at.Time
+				status.Oldest, status.Blocked = at.Time, min(at.Blocked, status.Waiting) // the leader's figure is newer
 			}
 		}
 	}

@@ -87,14 +87,14 @@ func findTarget(sorted []target, id wire.TopicIDPartition) (int, bool) {
 // parkIdle parks the targets for which the first pass of a fetch has found nothing, and removes them from the
 // targets. A later pass must not park, since it does not ask the coordinator about the queues.
 func (e *exchange) parkIdle() {
-	if e.partitionCount >= minParkingPartitions {
+	if len(e.partitions) >= minParkingPartitions {
 		e.targets = slices.DeleteFunc(e.targets, func(t target) bool { return e.park(&t) })
 	}
 }
 
 func (e *exchange) park(t *target) bool {
 	q, k, id := t.queue, &e.session.parking, t.ID
-	if q == nil || t.isReported || t.Code != wire.ErrNone || t.grant.Records > 0 || !q.hasDelivered(e.settings, t.highWatermark) {
+	if q == nil || t.isReported || t.isImpatient || t.Code != wire.ErrNone || t.grant.Records > 0 || !q.hasDelivered(e.settings, t.highWatermark) {
 		return false
 	}
 	var w *replica.FetchWait

@@ -15,6 +15,8 @@ type lookup struct {
 	Partition wire.TopicIDPartition `json:"Partition"`
 	Offset    wire.Offset           `json:"Offset"` // -1: the one for the timestamp At
 	At        int64                 `json:"At"`
+	// OrderedGroup asks for the blocked records of that group too.
+	OrderedGroup []byte `json:"OrderedGroup,omitempty"`
 }
 
 // position is the answer to a lookup.
@@ -27,6 +29,7 @@ type position struct {
 	Offset   wire.Offset      `json:"Offset"`
 	LogEpoch wire.LeaderEpoch `json:"LogEpoch"` // of the record before it
 	Time     wire.Timestamp   `json:"Time"`     // about that of its record
+	Blocked  int64            `json:"Blocked,omitempty"`
 }
 
 func (s *Service) lookHere(l lookup) position {
@@ -48,6 +51,13 @@ func (s *Service) lookHere(l lookup) position {
 	a.LogEpoch = log.EpochAt(a.Offset - 1)
 	if l.Offset >= 0 && a.Offset < a.End {
 		a.Time = p.UnreadSince(a.Offset)
+	}
+	if l.OrderedGroup != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if q := s.findLocked(string(l.OrderedGroup), l.Partition); q != nil {
+			a.Blocked = q.blocked
+		}
 	}
 	return a
 }

@@ -35,15 +35,17 @@ type queue struct {
 	origin  time.Time // the cluster's time at created
 
 	// turn has a token while a goroutine uses the fields up to the next gap. It may read the log meanwhile.
-	turn                       chan struct{}
-	machine                    *share.Queue // nil: the coordinator has not sent the state yet
-	token, sequence            int64
-	seenVersion                int64       // of the machine, when sequence last rose
-	next                       wire.Offset // of the machine, after the last turn; -1: none
-	usedAt                     time.Time
-	isWritingLetters           bool
-	letterBatch                share.LetterBatch // the last one that was sent, or the next
-	letterProblem, sentProblem string
+	turn                                    chan struct{}
+	machine                                 *share.Queue  // nil: the coordinator has not sent the state yet
+	settings                                groupSettings // the newest that a step has had
+	isScanning                              bool
+	token, sequence                         int64
+	seenVersion                             int64       // of the machine, when sequence last rose
+	next                                    wire.Offset // of the machine, after the last turn; -1: none
+	usedAt                                  time.Time
+	isWritingLetters                        bool
+	letterBatch                             share.LetterBatch // the last one that was sent, or the next
+	letterProblem, scanProblem, sentProblem string
 
 	// Service.mu guards the rest. A ticket is stored when a call that began after it was drawn has succeeded.
 	ticket, storedTicket int64
@@ -56,6 +58,10 @@ type queue struct {
 	parkedIn             map[*parking]struct{}
 	timer                *time.Timer
 	timerAt              wire.Timestamp
+
+	blocked, lookAheadBytes int64              // after the last step
+	hasHolders              bool               // the queue is ordered, and members hold records
+	draining                *replica.Partition // see drainLocked
 }
 
 // queueOf returns the queue of a group in a partition, or nil if this broker does not lead it. A new
@@ -134,6 +140,8 @@ func (s *Service) dropLocked(q *queue, code wire.ErrorCode) {
 	}
 	q.notifyStoredLocked()
 	q.wakeLocked()
+	q.drainLocked(nil)
+	q.noteLookAheadLocked(0, 0)
 	delete(q.group.queues, q.id)
 	s.forgetIfUnusedLocked(q.group)
 }
@@ -199,12 +207,18 @@ func (q *queue) now() wire.Timestamp {
 
 // step calls f with the queue's turn, unless the queue is not open. It returns the ticket that covers
 // the queue's state afterwards. The caller must call [Service.store] soon.
+//
+// If the queue has had newer settings, step changes c to these. So a late request cannot end the ordering.
 func (q *queue) step(c *groupSettings, f func(now wire.Timestamp)) (ticket int64, isOpen bool) {
 	q.turn <- struct{}{}
 	defer func() { <-q.turn }()
 	if q.machine == nil {
 		return 0, false
 	}
+	if c.index < q.settings.index {
+		*c = q.settings
+	}
+	q.settings = *c
 	now := q.now()
 	q.machine.Advance(now, &c.Config, q.partition().Log().Start())
 	f(now)
@@ -231,7 +245,8 @@ func (q *queue) endStep(now wire.Timestamp, c *groupSettings) (ticket int64) {
 		q.isWritingLetters = true
 		q.s.spawn(q.writeLetters)
 	}
-	due := min(q.machine.NextDue(), now+wire.Timestamp(idleTimeout.Milliseconds()))
+	blocked, lookAheadBytes := q.machine.Blocked()
+	due := min(q.machine.NextDue(&c.Config), now+wire.Timestamp(idleTimeout.Milliseconds()))
 
 	q.s.mu.Lock()
 	defer q.s.mu.Unlock()
@@ -241,6 +256,9 @@ func (q *queue) endStep(now wire.Timestamp, c *groupSettings) (ticket int64) {
 	if hasNews {
 		q.wakeLocked()
 	}
+	q.noteLookAheadLocked(blocked, lookAheadBytes)
+	q.hasHolders = c.IsOrdered && q.machine.InFlight() > 0
+	q.endDrainIfDoneLocked()
 	if wait := time.Duration(due-now) * time.Millisecond; due < q.timerAt && q.dropped == wire.ErrNone {
 		if q.timerAt = due; q.timer == nil {
 			q.timer = time.AfterFunc(wait, func() { q.s.spawn(q.onTimer) })
@@ -264,10 +282,19 @@ func (q *queue) onTimer() {
 }
 
 // problem returns what keeps the queue from its work, for an operator.
-func (q *queue) problem(c *groupSettings) string {
-	if q.letterProblem == "" && q.machine.IsFull(&c.Config) {
+func (q *queue) problem() string {
+	c := &q.settings.Config
+	switch at, isStalled := q.machine.Stall(c); {
+	case q.letterProblem != "":
+		return q.letterProblem
+	case c.IsOrdered && q.scanProblem != "":
+		return q.scanProblem
+	case isStalled:
+		return fmt.Sprintf("the record at offset %d is not finished, and so many later ones wait for its key that other keys wait too; "+
+			"mend why it fails or takes long, or have a member reject it", at)
+	case q.machine.IsFull(c):
 		return fmt.Sprintf("the partition has %d ranges of unfinished records, and delivers no later records until the first ones are finished; "+
 			"mend why they fail, or raise cluster.share.max.ranges", c.MaxRanges)
 	}
-	return q.letterProblem
+	return ""
 }

@@ -38,6 +38,7 @@ type reader struct {
 	log            *storage.Log
 	limit          wire.Offset
 	readsCommitted bool
+	maxHole        int64
 	bytesLeft      int
 	mayExceed      bool // the response has no batch yet, so the next one is sent whatever its size
 
@@ -52,7 +53,8 @@ type reader struct {
 	current        share.Batch
 	position, size int64 // of the current batch in the slice; size 0: there is none
 	runAt, runEnd  int64 // the part of the slice that is sent, and not in parts yet
-	parts          []storage.Slice
+	isRunShared    bool
+	parts          []Part
 
 	steps   int
 	hasMore bool
@@ -61,8 +63,12 @@ type reader struct {
 	err     error
 }
 
-func newReader(log *storage.Log, limit wire.Offset, readsCommitted bool, maxBytes int, mayExceed bool) *reader {
-	return &reader{log: log, limit: limit, readsCommitted: readsCommitted, bytesLeft: maxBytes, mayExceed: mayExceed, buffer: windows.Get().(*[windowBytes]byte)}
+func newReader(log *storage.Log, limit wire.Offset, c *groupSettings, maxBytes int, mayExceed bool) *reader {
+	r := &reader{log: log, limit: limit, readsCommitted: c.ReadsCommitted, bytesLeft: maxBytes, mayExceed: mayExceed, buffer: windows.Get().(*[windowBytes]byte)}
+	if !c.IsOrdered { // otherwise a hole has the records of other members
+		r.maxHole = maxHoleBytes
+	}
+	return r
 }
 
 // Batch implements [share.Log].
@@ -151,7 +157,7 @@ func (r *reader) readBatch(expected wire.Offset) error {
 	}
 	b.IsSkipped = b.IsSkipped || isTransactional && r.inAbort[producer]
 	if b.IsSkipped {
-		if err := r.checkBatch(); err != nil {
+		if _, err := r.wholeBatch(); err != nil {
 			return err
 		}
 	}
@@ -159,28 +165,27 @@ func (r *reader) readBatch(expected wire.Offset) error {
 	return nil
 }
 
-// checkBatch checks the checksum of the batch at the position.
-func (r *reader) checkBatch() error {
+// wholeBatch returns the batch at the position, and checks its checksum. It is valid until the next read.
+func (r *reader) wholeBatch() (batch.Header, error) {
 	raw := r.window[min(max(r.position-r.windowAt, 0), int64(len(r.window))):]
 	if r.position < r.windowAt || int64(len(raw)) < r.size {
-		_, err := segment.ReadBatch(&r.slice, r.position, r.size)
-		return err
+		return segment.ReadBatch(&r.slice, r.position, r.size)
 	}
 	if err := batch.Header(raw[:r.size]).CheckCRC(); err != nil {
-		return fmt.Errorf("%w: %w", segment.ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: %w", segment.ErrCorrupt, err)
 	}
-	return nil
+	return raw[:r.size], nil
 }
 
 // Send implements [share.Log].
-func (r *reader) Send() bool {
+func (r *reader) Send(isPart bool) bool {
 	end := r.position + r.size
 	if r.runEnd == end {
 		return true
 	}
-	if r.runEnd == 0 || r.position-r.runEnd > maxHoleBytes {
+	if r.runEnd == 0 || r.position-r.runEnd > r.maxHole || isPart || r.isRunShared {
 		r.endRun()
-		r.runAt, r.runEnd = r.position, r.position
+		r.runAt, r.runEnd, r.isRunShared = r.position, r.position, isPart
 	}
 	if end-r.runEnd > int64(r.bytesLeft) && !r.mayExceed {
 		return false
@@ -191,7 +196,7 @@ func (r *reader) Send() bool {
 
 func (r *reader) endRun() {
 	if r.runEnd > r.runAt {
-		r.parts = append(r.parts, r.slice.Part(r.runAt, r.runEnd))
+		r.parts = append(r.parts, Part{File: r.slice.Part(r.runAt, r.runEnd), isShared: r.isRunShared})
 	}
 	r.runAt, r.runEnd = 0, 0
 }
@@ -201,8 +206,16 @@ func (r *reader) endSlice() {
 	r.slice.Release()
 }
 
+// unreadable returns the error that has stopped the reader, or nil.
+func (r *reader) unreadable() *unreadableError {
+	if r.err == nil {
+		return nil
+	}
+	return &unreadableError{r.err, r.from}
+}
+
 // finish returns the batches to send. The reader reads nothing afterwards.
-func (r *reader) finish() []storage.Slice {
+func (r *reader) finish() []Part {
 	r.endSlice()
 	windows.Put(r.buffer)
 	return r.parts

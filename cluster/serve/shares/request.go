@@ -8,7 +8,6 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups/assignor"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/replication/share"
-	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
@@ -44,7 +43,7 @@ type Result struct {
 	ID           wire.TopicIDPartition
 	Code         wire.ErrorCode // of the fetch
 	Acknowledged share.Refusal
-	Records      []storage.Slice // the caller releases them
+	Records      []Part // the caller releases their files
 	Deliveries   []share.Delivery
 }
 
@@ -62,11 +61,13 @@ type exchange struct {
 	session  *session
 	fetching context.Context // ends with the connection, the session, or the session's next fetch
 	settings *groupSettings
-	// targets has those of the partitionCount partitions to fetch that are not parked. It is sorted.
-	targets        []target
-	partitionCount int
-	conditions     Conditions // when targets was last completed
-	wakeups        int64      // of the session's parking at that time
+	// targets has those of the partitions to fetch that are not parked. Both are sorted.
+	targets      []target
+	partitions   []wire.TopicIDPartition
+	isWaiting    bool // it is in Service.waiting
+	excerptBytes int
+	conditions   Conditions // when targets was last completed
+	wakeups      int64      // of the session's parking at that time
 	// storing ends when the request has waited long enough for the coordinator; nil: it has not waited.
 	storing    context.Context
 	endStoring context.CancelFunc
@@ -87,6 +88,15 @@ type target struct {
 	highWatermark wire.Offset
 	wakeups       int64
 	pending       context.Context // is done when the bucket has answered; nil: nothing is awaited
+	isImpatient   bool            // see [share.Queue.Patience]
+}
+
+// limit returns the end of what the fetch may read.
+func (t *target) limit(c *groupSettings) wire.Offset {
+	if c.ReadsCommitted {
+		return t.partition.Log().LastStableOffset(t.highWatermark)
+	}
+	return t.highWatermark
 }
 
 // storeTimeout is how long a request waits for the coordinator.
@@ -102,7 +112,7 @@ func (s *Service) Serve(r *Request) Response {
 	}
 	e := &exchange{Request: r, s: s, session: session, fetching: fetching}
 	if r.IsFetch && !r.IsRenewal {
-		e.partitionCount = len(partitions)
+		e.partitions = partitions
 		e.findTargets()
 	}
 	e.settings = s.settingsOf(r.Group) // after the conditions, which must not be newer
@@ -123,9 +133,9 @@ func (s *Service) Serve(r *Request) Response {
 	}
 	var released map[*queue]int64
 	if r.Epoch == CloseEpoch {
-		released = s.release(session.sessionKey, e.settings)
+		released = s.release(session.sessionKey, e.settings, false)
 	}
-	if e.partitionCount > 0 {
+	if len(e.partitions) > 0 {
 		e.fetch(added)
 	}
 	e.targets = append(e.targets, unfetched...)

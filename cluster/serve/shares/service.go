@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/node/settings"
@@ -45,6 +46,8 @@ type Options struct {
 	MayCopy func(author control.LetterAuthor, topic string) bool
 	// MaxSessionPartitions limits the partitions of all sessions together.
 	MaxSessionPartitions int
+	// MemoryBound returns the limit for [Service.KeptBytes].
+	MemoryBound func() int64
 	// AgreedTime returns the time for stamps that other brokers may read.
 	AgreedTime func() (now time.Time, isAgreed bool)
 
@@ -59,7 +62,9 @@ type Service struct {
 	running         sync.WaitGroup
 	metadataChanged chan struct{}
 	// building has a token for each queue that builds dead letters, which may decompress a large batch.
-	building chan struct{}
+	building       chan struct{}
+	excerpts       indexCache
+	lookAheadBytes atomic.Int64 // of all queues
 
 	// mu guards the fields below, and those of groups, sessions and queues that say so. It may be locked
 	// with the turn of a queue, and not the other way round. Nothing waits while it is locked.
@@ -67,11 +72,14 @@ type Service struct {
 	groups            map[string]*group
 	sessions          map[sessionKey]*session
 	sessionPartitions int
+	// waiting has, by group, the fetches that have waited for records, and have got none yet.
+	waiting map[string]map[*exchange]struct{}
 }
 
 // New returns a running service.
 func New(o Options) *Service {
 	s := &Service{opts: o, groups: map[string]*group{}, sessions: map[sessionKey]*session{}, metadataChanged: make(chan struct{}, 1), building: make(chan struct{}, 2)}
+	s.waiting = map[string]map[*exchange]struct{}{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.running.Go(func() {
 		for {
@@ -97,6 +105,7 @@ func (s *Service) Close() {
 	}
 	s.mu.Unlock()
 	s.running.Wait()
+	s.excerpts.clear()
 }
 
 // spawn calls f on a new goroutine, unless the service is closed.

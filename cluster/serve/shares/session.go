@@ -130,13 +130,15 @@ func (s *Service) connectionClosed(e *session) {
 	}
 	s.mu.Unlock()
 	if isOpen {
-		s.release(e.sessionKey, s.settingsOf(e.group))
+		s.release(e.sessionKey, s.settingsOf(e.group), true)
 		s.store(e.group)
 	}
 }
 
 // release ends the deliveries of a closed session. It returns the tickets of the group's queues.
-func (s *Service) release(key sessionKey, c *groupSettings) map[*queue]int64 {
+//
+// A member that has only lost its connection may work on. So in an ordered queue it keeps its locks.
+func (s *Service) release(key sessionKey, c *groupSettings, isCutOff bool) map[*queue]int64 {
 	var queues []*queue
 	s.mu.Lock()
 	if g := s.groups[key.group]; g != nil {
@@ -149,7 +151,7 @@ func (s *Service) release(key sessionKey, c *groupSettings) map[*queue]int64 {
 			s.mu.Lock()
 			isBack := s.sessions[key] != nil // what it has got since must stay locked
 			s.mu.Unlock()
-			if !isBack {
+			if !isBack && !(isCutOff && c.IsOrdered) {
 				q.machine.Release(now, &c.Config, key.member)
 			}
 		})

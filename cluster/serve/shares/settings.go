@@ -9,12 +9,13 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // groupSettings are the settings that are in force for a group.
 type groupSettings struct {
 	share.Config
-	readsCommitted  bool
+	index           wire.Index // of the metadata
 	offsetReset     string
 	deadLetterTopic string
 	copiesRecords   bool
@@ -33,19 +34,24 @@ func (s *Service) settingsOf(group string) *groupSettings {
 	}
 	c := &groupSettings{
 		Config: share.Config{
-			LockDuration:  number("share.record.lock.duration.ms", ofBroker.LockDuration.Milliseconds()),
-			MaxDeliveries: int16(number("share.delivery.count.limit", ofBroker.MaxDeliveries)),
-			MaxLocks:      number("share.partition.max.record.locks", ofBroker.MaxLocks),
-			MaxRanges:     ofBroker.MaxRanges,
-			MayRenew:      !strings.EqualFold(text("share.renew.acknowledge.enable"), "false"),
-			RetryDelay:    number("kraftgo.share.retry.delay.ms", 0),
-			MaxRetryDelay: number("kraftgo.share.retry.max.delay.ms", 0),
+			LockDuration:   number("share.record.lock.duration.ms", ofBroker.LockDuration.Milliseconds()),
+			MaxDeliveries:  int16(number("share.delivery.count.limit", ofBroker.MaxDeliveries)),
+			MaxLocks:       number("share.partition.max.record.locks", ofBroker.MaxLocks),
+			MaxRanges:      ofBroker.MaxRanges,
+			MayRenew:       !strings.EqualFold(text("share.renew.acknowledge.enable"), "false"),
+			RetryDelay:     number("kraftgo.share.retry.delay.ms", 0),
+			MaxRetryDelay:  number("kraftgo.share.retry.max.delay.ms", 0),
+			ReadsCommitted: strings.EqualFold(text("share.isolation.level"), "read_committed"),
+			IsOrdered:      strings.EqualFold(text(config.ShareOrdering), config.OrderByKey),
 		},
-		readsCommitted:  strings.EqualFold(text("share.isolation.level"), "read_committed"),
+		index:           image.Index(),
 		offsetReset:     text("share.auto.offset.reset"),
 		deadLetterTopic: text(config.DeadLetterTopic),
 		copiesRecords:   strings.EqualFold(text(config.DeadLettersCopy), "true"),
 		letterAuthor:    control.LetterAuthorOf(image, group),
+	}
+	if c.IsOrdered {
+		c.LookAhead = s.lookAheadNow()
 	}
 	c.HasDeadLetters = c.deadLetterTopic != "" && image.Features()[control.ShareVersion] >= control.ShareVersionOfDeadLetters
 	return c

@@ -62,7 +62,7 @@ func (s *Service) storeOnce(g *group, queues []*queue) (ok bool) {
 	var sent []storing
 	ok = true
 	for size := 0; len(queues) > 0 && size < maxCallBytes; queues = queues[1:] {
-		state, ticket, leads := queues[0].snapshot(settings)
+		state, ticket, leads := queues[0].snapshot()
 		if q := (storing{queues[0], ticket, state.Token == 0}); leads {
 			c.Store, sent = append(c.Store, state), append(sent, q)
 			size += 300 + len(state.Ranges) + len(state.Letters) + len(state.Problem)
@@ -116,6 +116,7 @@ func (q storing) endCall(code wire.ErrorCode) bool {
 	switch code {
 	case wire.ErrNone:
 		q.storedTicket, q.storedAt = q.sentTicket, time.Now()
+		q.endDrainIfDoneLocked()
 		if q.notifyStoredLocked(); q.isOpening {
 			q.wakeLocked()
 		}
@@ -135,13 +136,13 @@ func (q storing) endCall(code wire.ErrorCode) bool {
 }
 
 // snapshot returns what the coordinator gets of a queue, and the ticket that this covers.
-func (q *queue) snapshot(c *groupSettings) (state groups.ShareState, ticket int64, leads bool) {
+func (q *queue) snapshot() (state groups.ShareState, ticket int64, leads bool) {
 	q.turn <- struct{}{}
 	defer func() { <-q.turn }()
 	state.Partition, state.LeaderEpoch, state.Opener = q.id, wire.LeaderEpoch(q.epoch.Load()), q.opener
 	partition := q.partition()
 	if q.machine != nil {
-		if problem := q.problem(c); problem != q.sentProblem {
+		if problem := q.problem(); problem != q.sentProblem {
 			q.sentProblem = problem
 			q.sequence++
 		}
@@ -195,7 +196,8 @@ func (q *queue) open(c *groupSettings, state *groups.ShareState) wire.ErrorCode 
 	}
 	isChanged := p.End != state.End || p.IsBusy() || state.Problem != ""
 	q.turn <- struct{}{}
-	q.machine, q.token, q.sequence, q.sentProblem = share.New(&c.Config, p), state.Token, state.Sequence, state.Problem
+	q.machine, q.token, q.sequence, q.sentProblem = share.New(q.now(), &c.Config, p), state.Token, state.Sequence, state.Problem
+	q.settings = *c
 	q.letterBatch, _ = share.DecodeLetterBatch(state.Letters, p.End) // none if the log has lost its records
 	if len(q.machine.DeadRecords(1)) > 0 {                           // until the next attempt says otherwise
 		q.letterProblem = state.Problem

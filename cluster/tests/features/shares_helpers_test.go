@@ -111,7 +111,8 @@ func (s *shareSite) status() string {
 	if err != nil || len(described.Offsets) == 0 || described.Offsets[0].Share == nil {
 		return fmt.Sprint(err)
 	}
-	return fmt.Sprintf("%+v %s", *described.Offsets[0].Share, described.Offsets[0].Problem)
+	r := described.Offsets[0].Share
+	return fmt.Sprintf("{Waiting:%d InFlight:%d Delayed:%d Dead:%d DeadPending:%d Lost:%d} %s", r.Waiting, r.InFlight, r.Delayed, r.Dead, r.DeadPending, r.Lost, described.Offsets[0].Problem)
 }
 
 // member sends the requests of a member itself.
@@ -122,6 +123,8 @@ type member struct {
 	epoch   int32 // of the session
 	leader  int32
 	topicID [16]byte
+
+	unacquired int // the records in its responses that it has not acquired
 }
 
 // join adds a member to the group. It fails unless the response has the member's partition.
@@ -163,10 +166,12 @@ func (m *member) fetch() string {
 	for _, t := range response.Topics {
 		p := t.Partitions[0]
 		records, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: p.Records}, kgo.DefaultDecompressor(), nil)
+		m.unacquired += len(records.Records)
 		for _, a := range p.AcquiredRecords {
 			for _, r := range records.Records {
 				if r.Offset >= a.FirstOffset && r.Offset <= a.LastOffset {
 					got = append(got, fmt.Sprintf("%d:%.10s:%d", r.Offset, r.Value, a.DeliveryCount))
+					m.unacquired--
 				}
 			}
 		}

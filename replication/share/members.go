@@ -1,0 +1,101 @@
+package share
+
+import (
+	"math"
+
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// These are times in milliseconds.
+const (
+	// quickWork is too little work to split. Another request would cost about as much.
+	quickWork = 5
+	// orderedWork is how much work a member of an ordered group holds. Its keys wait for all of it, and so
+	// does a planned leader change.
+	orderedWork = 100
+	// minPatience keeps a member that holds records from fetching in a busy loop.
+	minPatience = 2
+)
+
+// member is one that has acquired records lately.
+type member struct {
+	held      int64          // as of the last summary
+	busySince wire.Timestamp // its last acknowledgement, or the first delivery since it held nothing; 0: neither
+	usedAt    wire.Timestamp
+	pace
+}
+
+// pace says how fast a member works, from the times of its acknowledgements.
+type pace struct {
+	records, time float64 // sums, in which each acknowledgement counts twice as much as the one before
+	timeOfOne     int64   // that it last took for a single record
+}
+
+func (p *pace) note(records, time int64) {
+	time++ // the clock rounds down
+	p.records, p.time = p.records/2+float64(records), p.time/2+float64(time)
+	if records == 1 {
+		p.timeOfOne = time
+	}
+}
+
+// recordsIn returns how many records the member finishes in a time; 0 if that is not known.
+func (p *pace) recordsIn(time int64) int64 { return int64(p.records * float64(time) / max(p.time, 1)) }
+
+// allowance returns how many records a member of an ordered group may hold. A member that is far away, or
+// that writes each poll in one bulk, takes long even for one record. With twice that time its grants can grow.
+func (p *pace) allowance(c *Config) int64 {
+	return p.recordsIn(min(max(orderedWork, 2*p.timeOfOne), c.LockDuration/4))
+}
+
+// unlimited is the fair share of a member that need not share.
+const unlimited = math.MaxInt64
+
+// fairShare returns how many more records a member may get now.
+//
+// An unordered queue is shared from the moment when another member waits without work, until a member is
+// alone again. If it were shared only while some wait, the last of them would get all the rest.
+func (q *Queue) fairShare(c *Config, r *Request) int64 {
+	inFlight, self := q.summarize().inFlight, q.members[r.Member]
+	if self == nil {
+		self = &member{}
+	}
+	var busy, idle int64
+	for name, m := range q.members {
+		if m.held > 0 && m != self {
+			busy++
+		} else if m.held == 0 && q.now-m.usedAt > wire.Timestamp(c.LockDuration) {
+			delete(q.members, name)
+		}
+	}
+	for _, name := range r.Waiting {
+		if m := q.members[name]; name != r.Member && (m == nil || m.held == 0) {
+			idle++
+		}
+	}
+	if q.isShared = idle > 0 || q.isShared && busy > 0; !q.isShared && q.order == nil {
+		return unlimited
+	}
+	work := min(inFlight+q.countReady(c, r.End, c.MaxLocks), c.MaxLocks)
+	members := 1 + busy + idle
+	share := max((work+members-1)/members, self.recordsIn(quickWork))
+	if q.order != nil {
+		share = min(share, self.allowance(c), self.held+r.MaxRecords)
+	}
+	if self.held == 0 || idle == 0 { // otherwise the record would wait, although no one else asks for it
+		return max(share-self.held, 1)
+	}
+	return max(share-self.held, 0)
+}
+
+// Patience returns after how many milliseconds a member's fetch should end without records; 0: at its own time.
+//
+// A client that fetches ahead sends its acknowledgements only after that fetch has ended. But the records below
+// end that it does not get may wait for just these acknowledgements.
+func (q *Queue) Patience(name string, end wire.Offset) int64 {
+	hasUndelivered, m := q.end < end || q.summarize().firstDue < len(q.spans), q.members[name]
+	if q.summarize(); m == nil || m.held == 0 || !hasUndelivered || !q.isShared && q.order == nil {
+		return 0
+	}
+	return max(int64(q.now-m.busySince)/4, minPatience)
+}

@@ -1,0 +1,197 @@
+package share
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/wire"
+)
+
+// checkOrder is called for each offset that is delivered.
+func (m *model) checkOrder(at wire.Offset) {
+	key := m.offsets[at].key
+	if !m.config.IsOrdered || key == 0 || m.offsets[at].isRemoved {
+		return
+	}
+	m.each(func(earlier wire.Offset, o *offsetModel) {
+		// A removed record must be finished too, since the next leader may still have it.
+		if isOver := o.state.IsDead() && (o.isRemoved || earlier < m.start); earlier < at && o.key == key && !isOver {
+			m.broken("a record waits for the earlier ones with its key: %d is delivered, and %d is %+v", at, earlier, *o)
+		}
+	})
+}
+
+// scan begins a scan or ends it, so that other steps come in between.
+func (m *model) scan() {
+	if m.scanned != nil {
+		m.scanned()
+		m.scanned = nil
+		return
+	}
+	s, ok := m.queue.NextScan(&m.config)
+	if !ok {
+		return
+	}
+	var records []Record
+	first := max(s.First, m.start)
+	end := min(first+1+wire.Offset(m.random.IntN(40)), wire.Offset(len(m.offsets)))
+	for at := first; at < end; at++ {
+		if o := &m.offsets[at]; o.isRecord && !o.isRemoved {
+			records = append(records, Record{Offset: at, KeyHash: o.key, HasKey: o.key != 0, Bytes: 10})
+		}
+	}
+	m.scanned = func() {
+		m.queue.AddKeys(s, records, end)
+		m.each(func(at wire.Offset, o *offsetModel) {
+			if s := m.queue.spanAt(at); o.isRemoved && o.state == Available && s != nil {
+				o.due = s.Due // it need not wait for a retry
+			}
+		})
+	}
+}
+
+// compact removes some of the records that have a successor.
+func (m *model) compact() {
+	hasLater := map[uint64]bool{}
+	for i := len(m.offsets) - 1; i >= 0; i-- {
+		if o := &m.offsets[i]; o.isRecord && o.key != 0 {
+			o.isRemoved, hasLater[o.key] = o.isRemoved || hasLater[o.key] && m.random.IntN(4) == 0, true
+		}
+	}
+}
+
+// finish works without faults, and checks that the queue gets to the end of the log.
+func (m *model) finish() {
+	m.config.IsOrdered = true
+	for round := 0; m.queue.start() < wire.Offset(len(m.offsets)); round++ {
+		if round > 10*len(m.offsets) {
+			m.broken("an ordered queue goes on: it stays at %+v of %d offsets", m.queue.Progress(), len(m.offsets))
+		}
+		for _, step := range []func(){m.scan, m.scan, m.acquire, m.endGrant, m.acknowledge, m.acknowledge, m.bury, func() { m.now += 20 }} {
+			m.take(step)
+		}
+	}
+	if blocked, bytes := m.queue.Blocked(); blocked != 0 || bytes != 0 {
+		m.broken("an empty queue keeps no keys: it has %d blocked records, and %d bytes", blocked, bytes)
+	}
+}
+
+func TestOrderedModel(t *testing.T) {
+	for seed := range uint64(100) {
+		m := newModel(t, seed)
+		m.keys, m.config.IsOrdered = 1<<m.random.IntN(6), true
+		m.config.LookAhead = LookAhead{Records: 1 + m.random.Int64N(100), Bytes: 1 + m.random.Int64N(1000), Ranges: 1 + m.random.IntN(30)}
+		switchMode := func() { m.config.IsOrdered = !m.config.IsOrdered || m.random.IntN(4) > 0 }
+		switchIsolation := func() { m.config.ReadsCommitted = !m.config.ReadsCommitted }
+		m.run([]func(){m.scan, m.scan, m.scan, m.scan}, []func(){m.compact, switchMode, switchIsolation})
+		m.finish()
+	}
+}
+
+// keyedQueue is an ordered queue of records in batches of ten.
+type keyedQueue struct {
+	*Queue
+	config *Config
+	now    wire.Timestamp
+	end    wire.Offset
+	keyOf  func(wire.Offset) uint64
+}
+
+func newKeyedQueue(records wire.Offset, keyOf func(wire.Offset) uint64) *keyedQueue {
+	c := &Config{LockDuration: 30_000, MaxDeliveries: 5, MaxLocks: 2000, MaxRanges: 5000, IsOrdered: true, LookAhead: LookAhead{Records: 10_000, Bytes: 1 << 20, Ranges: 100}}
+	return &keyedQueue{Queue: New(1, c, Progress{}), config: c, now: 1, end: records, keyOf: keyOf}
+}
+
+func (q *keyedQueue) fetch(member string, waiting ...string) Grant {
+	q.Advance(q.now, q.config, 0)
+	for s, ok := q.NextScan(q.config); ok && s.First < q.end; s, ok = q.NextScan(q.config) {
+		var records []Record
+		for at := s.First; at < min(s.First+1000, q.end); at++ {
+			records = append(records, Record{Offset: at, KeyHash: q.keyOf(at), HasKey: true, Bytes: 1})
+		}
+		q.AddKeys(s, records, min(s.First+1000, q.end))
+	}
+	g := q.Acquire(q.config, Request{Member: member, MaxRecords: 500, End: q.end, Waiting: waiting}, &testLog{batches: batchesOf(int(q.end)/10, 10), room: math.MaxInt})
+	q.Confirm(q.now, q.config, g)
+	return g
+}
+
+// work accepts a grant after some milliseconds.
+func (q *keyedQueue) work(t *testing.T, member string, g Grant, time int64) {
+	q.now += wire.Timestamp(time)
+	var list []Acknowledgement
+	for _, d := range g.Deliveries {
+		list = append(list, Acknowledgement{d.First, d.Last, []Action{Accept}})
+	}
+	if refusal := q.Acknowledge(q.now, q.config, member, list); refusal.Code != wire.ErrNone {
+		t.Fatal(refusal)
+	}
+}
+
+func TestABlockedKeyStopsOthersOnlyAtTheLimits(t *testing.T) {
+	q := newKeyedQueue(100_000, func(at wire.Offset) uint64 { return uint64(at % 10) })
+	q.fetch("stuck")
+	workOff := func() wire.Offset {
+		for g := q.fetch("m"); g.Records > 0; g = q.fetch("m") {
+			q.work(t, "m", g, 0)
+		}
+		return q.Progress().End
+	}
+	if end := workOff(); end < 1000 || end > 1010 || q.NextDue(q.config) != 1001 {
+		t.Fatalf("the queue waits at %d until %d, want it to skip 100 records, and to wait for a second", end, q.NextDue(q.config))
+	}
+	q.now = 1001
+	if _, isStalled := q.Stall(q.config); workOff() < 49_000 || !q.IsFull(q.config) || isStalled {
+		t.Fatalf("after a second the queue is at %d, and stalled: %t; want it full, and no problem yet", q.Progress().End, isStalled)
+	}
+	q.now = 5001
+	workOff()
+	blocked, _ := q.Blocked()
+	if at, isStalled := q.Stall(q.config); !isStalled || at != 0 || blocked < 4999 {
+		t.Errorf("the queue is stalled: %t, at %d, with %d blocked records; want offset 0, with at least 4999", isStalled, at, blocked)
+	}
+}
+
+func TestAHotKeyFillsOnlyTheLookAhead(t *testing.T) {
+	q := newKeyedQueue(100_000, func(wire.Offset) uint64 { return 1 })
+	q.fetch("m")
+	if blocked, _ := q.Blocked(); blocked != 9999 || len(q.Progress().Ranges) != 1 {
+		t.Errorf("%d records are blocked, and the state is %+v; want 9999, and only the first record in the state", blocked, q.Progress())
+	}
+}
+
+func TestOrderedGrantsFollowAMembersPace(t *testing.T) {
+	for name, test := range map[string]struct {
+		perPoll, perRecord int64
+		want               string
+	}{"fast": {0, 0, "[1 100 500 399 500 500]"}, "10 ms": {0, 10, "[1 9 9 9 9 9]"}, "1 s": {0, 1000, "[1 2 2 2 2 2]"}, "in bulk": {500, 0, "[1 2 3 4 6 9]"}} {
+		q := newKeyedQueue(10_000, func(at wire.Offset) uint64 { return uint64(at) })
+		var sizes []int64
+		for range 6 {
+			g := q.fetch("m")
+			q.work(t, "m", g, test.perPoll+g.Records*test.perRecord)
+			sizes = append(sizes, g.Records)
+		}
+		if fmt.Sprint(sizes) != test.want {
+			t.Errorf("%s: the grants have %v records, want %s", name, sizes, test.want)
+		}
+	}
+}
+
+func TestWaitingMembersShareABurst(t *testing.T) {
+	q := newKeyedQueue(100, nil)
+	q.config.IsOrdered = false
+	first, second := q.fetch("a", "a", "b", "c", "d"), q.fetch("b", "b", "c", "d")
+	ahead, patience := q.fetch("a", "c", "d"), q.Patience("a", q.end)
+	third, last := q.fetch("c", "d"), q.fetch("d")
+	if got := fmt.Sprint(first.Records, second.Records, ahead.Records, third.Records, last.Records, patience); got != "25 25 0 25 25 2" {
+		t.Errorf("got %s, want 25 records for each, and none but a short wait for a member that fetches ahead", got)
+	}
+	for member, g := range map[string]Grant{"a": first, "b": second, "c": third, "d": last} {
+		q.work(t, member, g, 250)
+	}
+	if q.end = 400; q.fetch("a").Records != 300 || q.Patience("a", 500) != 0 {
+		t.Error("a member that is alone again gets a share, or a short wait; want all records, as on Kafka")
+	}
+}
