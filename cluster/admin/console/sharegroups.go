@@ -39,6 +39,9 @@ func addShareSummary(c *content, d operate.GroupDescription) {
 		c.Facts = append(c.Facts,
 			fact{Label: "Waiting", Value: formatCount(r.Waiting), Hint: formatCount(r.Delayed) + " of them for a retry"},
 			fact{Label: "In flight", Value: formatCount(r.InFlight), Hint: "with a member"})
+		if r.Blocked != nil {
+			c.Facts = append(c.Facts, fact{Label: "Blocked", Value: formatCount(*r.Blocked), Hint: "wait for an earlier record with their key"})
+		}
 		if dead.Value = formatCount(r.Dead); r.DeadPending > 0 {
 			dead.Hint, dead.Tone = counted(r.DeadPending, "dead letter")+" not written yet", "warning"
 		}

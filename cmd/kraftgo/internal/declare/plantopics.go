@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,6 +50,7 @@ func (p *planner) planTopics(ctx context.Context) error {
 	}
 	replicas := p.replicaCounts(ctx, details)
 	var mirrorOf map[string]string
+	partitionWarnings := sync.OnceValue(func() map[string][]string { return p.cluster.NewPartitionWarnings(ctx) })
 	for _, t := range existing {
 		if errors.Is(have[t.name].err, kerr.UnknownTopicOrPartition) {
 			return errStale
@@ -67,6 +69,11 @@ func (p *planner) planTopics(ctx context.Context) error {
 		p.plan.Refusals = append(p.plan.Refusals, refusals...)
 		for _, c := range changes {
 			p.add(c)
+			if c.step == addPartitions {
+				for _, warning := range partitionWarnings()[t.name] {
+					p.note(c.at, "%s", warning)
+				}
+			}
 		}
 	}
 	return p.findLosses(ctx)

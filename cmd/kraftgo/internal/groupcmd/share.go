@@ -28,6 +28,9 @@ func printShareTotals(t *output.Table, g operate.GroupDescription) {
 	if r := lag.Share; r != nil {
 		t.AddRow("waiting", r.Waiting)
 		t.AddRow("delayed", r.Delayed)
+		if r.Blocked != nil {
+			t.AddRow("blocked", *r.Blocked)
+		}
 		t.AddRow("in-flight", r.InFlight)
 		t.AddRow("dead", r.Dead)
 		t.AddRow("dead-pending", r.DeadPending)

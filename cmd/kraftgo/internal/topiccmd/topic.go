@@ -282,6 +282,9 @@ func topicAlter(c *cli.Context) error {
 		if err := configcmd.WithReview(c, s, operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: topics[0]}, settings, alter); err != nil {
 			return err
 		}
+		if partitions > 0 {
+			output.PrintWarnings(c, s.Cluster.NewPartitionWarnings(s.Ctx)[topics[0]])
+		}
 		if c.IsSet("replicas") {
 			if err := alterReplicas(c, s, topics[0]); err != nil && (partitions > 0 || len(changes) > 0) {
 				return fmt.Errorf("%w. The other changes were made", err)
