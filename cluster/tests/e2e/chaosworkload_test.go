@@ -75,7 +75,7 @@ func (c *chaosWorkload) start(a *testbed, seed uint64) *workload.Workload {
 		brokers = append(brokers, n.brokerID)
 	}
 	w, err := workload.Start(workload.Options{
-		Client: kgoOptions(t, a.admin), Brokers: brokers, Seed: seed, Operations: workload.Operations(), CheckPause: 2 * time.Second,
+		Client: kgoOptions(t, a.admin), Brokers: brokers, Seed: seed, Operations: workload.Operations(), CheckPause: 2 * time.Second, OrdersQueue: seed%2 == 0,
 		UseDisk: func(broker int32, use func(vfs.FS, []string)) {
 			if i := slices.Index(brokers, broker); c.disks[i].TryRLock() {
 				defer c.disks[i].RUnlock()

@@ -36,6 +36,8 @@
 //   - "old" is in a quarter of the seeds. Offsets begin just below 2^31 or 2^32, except in internal
 //     topics, and the compacted topic has a gap as wide. The sessions of followers and the sequence of
 //     a producer are about to wrap, and that producer shares its partition with 600 expired ones.
+//   - "ordered" is in half of the seeds that begin at the newest level. The share group is an ordered queue. No
+//     record may come after a later one with its key, or while a member has a lock on that key.
 //   - "backup" is in half of the seeds. The bucket fails, hangs, answers late and flips bits. Every
 //     consistent restore point must have what was acknowledged before its time and nothing later, and
 //     two are restored to clusters of one to four nodes. Meanwhile topics are deleted and undeleted,

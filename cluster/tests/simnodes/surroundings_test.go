@@ -28,9 +28,10 @@ type surroundings struct {
 	hasDefaultMinInSync bool
 	needsOneInSync      bool // it is 1 for all partitions, as in clusters that earlier releases have founded
 
-	racks     int  // 0: the brokers have none
-	finalizes bool // the cluster begins at the level of the last release
-	isOld     bool // see age_test.go
+	racks       int  // 0: the brokers have none
+	finalizes   bool // the cluster begins at the level of the last release
+	isOld       bool // see age_test.go
+	ordersQueue bool // the share group is an ordered queue
 	// The round trips between nodes and to clients while there are faults.
 	nodeRoundTrip, clientRoundTrip time.Duration
 }
@@ -48,6 +49,7 @@ func drawSurroundings(seed uint64) (s surroundings) {
 	s.hasDefaultMinInSync = s.hasDefaults && random.IntN(3) > 0 && len(fromMenu(flipOperations)) == 0
 	s.needsOneInSync = s.hasDefaultMinInSync && random.IntN(2) == 0
 	s.isOld = has("old", 4)
+	s.ordersQueue = has("ordered", 2) && !s.finalizes
 	return s
 }
 

@@ -12,7 +12,8 @@
 //   - Members of classic, consumer and streams groups read a topic (groupmember.go), and every broker is asked
 //     for offsets (offsets.go). The rules for owners and offsets are in owners.go.
 //   - Members of a share group accept, release, reject or ignore the records of three topics, and die
-//     (queuemember.go). The rules for them and their dead letters are in queue.go.
+//     (queuemember.go). The rules for them and their dead letters are in queue.go, and those for an ordered
+//     queue in queueorder.go.
 //   - Topics are created, written to at once, grown and deleted (topics.go).
 //   - An operator reassigns partitions, elects leaders, moves replicas between log directories,
 //     deletes records, and changes the speed of cleaners and of replication (operator.go). It piles

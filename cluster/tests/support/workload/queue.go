@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
@@ -51,6 +52,7 @@ type delivery struct {
 	sentAt, receivedAt  time.Time
 	action              int8
 	isAnswered          bool // the member has sent its action, or has lost its session
+	isGivenBack         bool // the member has sent an action that ends its lock
 	wasTaken            bool // the same broker has delivered the offset again before that
 }
 
@@ -59,6 +61,7 @@ type queue struct {
 	mu      sync.Mutex // guards the deliveries too; no other lock is taken under it
 	fates   map[offsetName]*fate
 	jobs    map[offsetName]string // the acknowledged records of JobsTopic
+	latest  map[keyName]*delivery // only in an ordered queue
 	isFinal bool                  // the members accept all that they get
 }
 
@@ -71,6 +74,10 @@ func (w *Workload) createQueue() error {
 		"errors.deadletterqueue.topic.name": lettersTopic, "errors.deadletterqueue.copy.record.enable": "true", "kraftgo.share.retry.delay.ms": strconv.Itoa(int(w.options.Seed%2) * 200),
 	} {
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
+	}
+	if w.options.OrdersQueue {
+		w.queue.latest = map[keyName]*delivery{}
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: config.ShareOrdering, Value: new(config.OrderByKey)})
 	}
 	return retry(30*time.Second, func(ctx context.Context) error {
 		created, err := w.admin.CreateTopics(ctx, jobsPartitions, 3, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, JobsTopic, lettersTopic)
@@ -128,7 +135,8 @@ func (w *Workload) writeJobs(ctx context.Context, random *rand.Rand) {
 		partition := random.Int32N(jobsPartitions)
 		for range 1 + random.IntN(8) {
 			n++
-			c.Produce(ctx, &kgo.Record{Topic: JobsTopic, Partition: partition, Value: fmt.Append(nil, "job ", n)}, func(r *kgo.Record, err error) {
+			key := pick(random, [][]byte{nil, {}, fmt.Append(nil, n%7), fmt.Append(nil, n%31), fmt.Append(nil, n%31), fmt.Append(nil, n/3)})
+			c.Produce(ctx, &kgo.Record{Topic: JobsTopic, Partition: partition, Key: key, Value: fmt.Append(nil, "job ", n)}, func(r *kgo.Record, err error) {
 				if err == nil {
 					w.queue.mu.Lock()
 					defer w.queue.mu.Unlock()

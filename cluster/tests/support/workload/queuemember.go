@@ -131,6 +131,7 @@ func (m *queueMember) answer(held []*delivery, isSent bool) (taken []*delivery) 
 		if d.isAnswered = true; d.wasTaken {
 			taken = append(taken, d)
 		}
+		d.isGivenBack = d.isGivenBack || isSent && d.action != ignore
 		if isSent && d.action == accept {
 			m.queue.fates[d.offsetName].mayBeAccepted = true
 		}
@@ -224,13 +225,18 @@ func (m *queueMember) receive(p *kmsg.ShareFetchResponseTopicPartition, template
 		for offset := r.FirstOffset; offset <= r.LastOffset; offset++ {
 			d := new(template)
 			d.offset, d.count = offset, r.DeliveryCount
+			i := slices.IndexFunc(got.Records, func(r *kgo.Record) bool { return r.Offset == offset })
+			mayBeDamaged := m.damage.mayAffect(replicaName{d.broker, d.partitionName}, d.sentAt)
 			switch {
-			case slices.ContainsFunc(got.Records, func(r *kgo.Record) bool { return r.Offset == offset }):
+			case i >= 0:
 				d.action = pick(m.random, []int8{accept, accept, accept, accept, accept, accept, accept, accept, accept, accept, accept, release, release, release, reject, ignore})
-			case got.Err != nil || m.damage.mayAffect(replicaName{d.broker, d.partitionName}, d.sentAt): // a damaged base offset looks like a gap
+			case got.Err != nil || mayBeDamaged: // a damaged base offset looks like a gap
 				d.action = corrupt
 			}
 			wrong := m.queue.noteDelivery(d)
+			if i >= 0 && !mayBeDamaged {
+				wrong = cmp.Or(wrong, m.queue.noteKey(d, got.Records[i].Key))
+			}
 			m.model.with(d.partitionName, func(p *partition) {
 				if r := p.byOffset[offset]; r != nil && d.action != gap && d.action != corrupt && !r.mayBeCommitted() {
 					wrong = broken(ruleAborted, "the share group gets %s", r)

@@ -29,6 +29,8 @@ const (
 	ruleNoDamage     rule = "there is no damage where no bit was flipped"
 	ruleRepaired     rule = "damage is repaired"
 	ruleShareLocks   rule = "no leader gives a record to a second member while its lock holds"
+	ruleKeyOrder     rule = "an ordered queue delivers no record after a later one with its key"
+	ruleKeyLocks     rule = "an ordered queue gives a key to no second member while its lock holds"
 	ruleShareReturns rule = "no record returns after its acknowledgement was confirmed"
 	ruleShareCounts  rule = "the delivery count rises, up to its limit"
 	ruleShareLoses   rule = "each record is accepted, has a dead letter, or is counted as lost"

@@ -31,6 +31,8 @@ type Options struct {
 	// BeginsAtOlderLevel says that the cluster is finalized only during the run. Until then, a new leader
 	// may write the dead letters of the last one again.
 	BeginsAtOlderLevel bool
+	// OrdersQueue makes the share group an ordered queue. That needs level 7 from the start.
+	OrdersQueue bool
 	// CheckPause is the pause between two reads of a broker's replicas.
 	CheckPause time.Duration
 	// PrepareTopic may move the offsets of a new, lasting topic ahead, before it has records. It may be nil.
