@@ -119,6 +119,12 @@ chaos-metadata SECONDS="600":
 chaos-shares SECONDS="600":
     SHARE_CHAOS_SECONDS={{SECONDS}} .ci/gotest ./cluster/tests/e2e -run TestShareChaos -v -timeout 180m
 
+# ordered queues with Java, librdkafka and franz-go, under kills, restarts and cut connections (as root; needs iptables and ping)
+[group('faults on real nodes')]
+chaos-ordered SECONDS="300":
+    cluster/tests/e2e/clients/install java44 librdkafka
+    ORDERED_CHAOS_SECONDS={{SECONDS}} .ci/gotest ./cluster/tests/e2e -run TestOrderedChaos -v -timeout 180m
+
 # Kafka Streams counts while nodes and the server of the backup (seaweedfs, garage or azurite) fail for SECONDS; then the cluster is deleted and restored (needs Java, Maven and micromamba)
 [group('faults on real nodes')]
 chaos-backup SECONDS="600" SERVER="seaweedfs":
@@ -303,6 +309,11 @@ bench-growth *ARGS: build
 [group('benchmarks')]
 bench-shares *ARGS: build
     go run ./cmd/bench shares -kraftgo bin/kraftgo {{ARGS}}
+
+# ordered queues and bursts: the rate of many members in one partition, beside a consumer group (needs Java, Maven and Python)
+[group('benchmarks')]
+bench-workers *ARGS: build
+    go run ./cmd/bench workers -kraftgo bin/kraftgo {{ARGS}}
 
 # the time from the join of a second instance of Kafka Streams to its first record, ours and Kafka's (needs Java and Maven)
 [group('benchmarks')]
