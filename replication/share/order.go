@@ -19,8 +19,8 @@ type LookAhead struct {
 }
 
 const (
-	// After so many milliseconds, the first unfinished record counts as stuck, and as a problem.
-	stuckTime, stallTime = 1000, 5000
+	// stuckTime is after how many milliseconds the first unfinished record counts as stuck.
+	stuckTime = 1000
 	// minReady is the number of ready records below which more keys are read.
 	minReady = 16
 )
@@ -46,6 +46,8 @@ type order struct {
 
 	front      wire.Offset // the first unfinished offset
 	frontSince wire.Timestamp
+	// The calls of Stall from fullSince to fullAt have found the look-ahead full, apart from short breaks.
+	fullSince, fullAt wire.Timestamp
 }
 
 // head is the first unfinished record of a key, or a run of offsets without a key.
@@ -289,18 +291,4 @@ func (q *Queue) Blocked() (records, memoryBytes int64) {
 	const headBytes, blockedBytes = 128, 32 // with the room that slices and maps have to grow
 	heads := int64(len(q.heads()))
 	return q.order.blocked, heads*headBytes + q.order.blocked*blockedBytes
-}
-
-// Stall returns the record that blocks the most others, if the look-ahead is full and the queue does not move.
-func (q *Queue) Stall(c *Config) (at wire.Offset, isStalled bool) {
-	if q.order == nil || q.now < q.order.frontSince+stallTime || !q.isLookAheadFull(c) || q.countReady(c, endless, 1) > 0 {
-		return 0, false
-	}
-	most := 0
-	for _, h := range q.heads() {
-		if h.chain != nil && len(h.chain.blocked) > most {
-			at, most = h.first, len(h.chain.blocked)
-		}
-	}
-	return at, most > 0
 }

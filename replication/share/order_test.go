@@ -148,8 +148,8 @@ func TestABlockedKeyStopsOthersOnlyAtTheLimits(t *testing.T) {
 	q.now = 5001
 	workOff()
 	blocked, _ := q.Blocked()
-	if at, isStalled := q.Stall(q.config); !isStalled || at != 0 || blocked < 4999 {
-		t.Errorf("the queue is stalled: %t, at %d, with %d blocked records; want offset 0, with at least 4999", isStalled, at, blocked)
+	if stall, isStalled := q.Stall(q.config); !isStalled || stall != (Stall{0, true}) || blocked < 4999 {
+		t.Errorf("the queue is stalled: %t, by %+v, with %d blocked records; want offset 0, with at least 4999", isStalled, stall, blocked)
 	}
 }
 
@@ -158,6 +158,19 @@ func TestAHotKeyFillsOnlyTheLookAhead(t *testing.T) {
 	q.fetch("m")
 	if blocked, _ := q.Blocked(); blocked != 9999 || len(q.Progress().Ranges) != 1 {
 		t.Errorf("%d records are blocked, and the state is %+v; want 9999, and only the first record in the state", blocked, q.Progress())
+	}
+}
+
+func TestOnlyAHotKeyIsAProblemOfAQueueThatMoves(t *testing.T) {
+	for keys, want := range map[wire.Offset]bool{1: true, 3: false} {
+		q := newKeyedQueue(100_000, func(at wire.Offset) uint64 { return uint64(at % keys) })
+		for round := range 1000 {
+			g := q.fetch("m")
+			if stall, isStalled := q.Stall(q.config); isStalled != (want && round >= 500) || stall.IsStuck {
+				t.Fatalf("with %d keys, after %d ms: stalled: %t, by %+v", keys, 10*round, isStalled, stall)
+			}
+			q.work(t, "m", g, 10)
+		}
 	}
 }
 

@@ -284,14 +284,18 @@ func (q *queue) onTimer() {
 // problem returns what keeps the queue from its work, for an operator.
 func (q *queue) problem() string {
 	c := &q.settings.Config
-	switch at, isStalled := q.machine.Stall(c); {
+	switch stall, isStalled := q.machine.Stall(c); {
 	case q.letterProblem != "":
 		return q.letterProblem
 	case c.IsOrdered && q.scanProblem != "":
 		return q.scanProblem
-	case isStalled:
+	case isStalled && stall.IsStuck:
 		return fmt.Sprintf("the record at offset %d is not finished, and so many later ones wait for its key that other keys wait too; "+
-			"mend why it fails or takes long, or have a member reject it", at)
+			"'kraftgo consume %s --partition %d --from offset:%[1]d --count 1' shows it. Mend why it fails or takes long. "+
+			"If it waits for a retry, a lower kraftgo.share.retry.delay.ms brings that forward", stall.Offset, q.name.Topic, q.name.Partition)
+	case isStalled:
+		return fmt.Sprintf("the key of the record at offset %d has such a backlog that other keys wait for it; "+
+			"make its records quicker, or spread them over more keys", stall.Offset)
 	case q.machine.IsFull(c):
 		return fmt.Sprintf("the partition has %d ranges of unfinished records, and delivers no later records until the first ones are finished; "+
 			"mend why they fail, or raise cluster.share.max.ranges", c.MaxRanges)

@@ -21,7 +21,7 @@ func TestCommandsKnowAnOrderedQueue(t *testing.T) {
 	}
 	q.Want("config set group GROUP kraftgo.share.ordering=keys", 2, "none, key")
 	q.Must("config set group GROUP kraftgo.share.ordering=key")
-	q.Want("group describe GROUP", 0, "blocked 0")
+	q.Want("group describe GROUP", 0, "ordering key", "blocked 0")
 	q.Want("topic alter TOPIC --partitions 3", 0, "share group GROUP", warning)
 
 	q.Want("export", 0, "kraftgo.share.ordering: key")

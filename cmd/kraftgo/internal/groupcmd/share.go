@@ -23,6 +23,9 @@ func printShareTotals(t *output.Table, g operate.GroupDescription) {
 	if !slices.ContainsFunc(g.Offsets, func(p operate.GroupPartition) bool { return p.Lag != nil }) {
 		return
 	}
+	if lag.Share != nil && lag.Share.Blocked != nil {
+		t.AddRow("ordering", "key")
+	}
 	t.AddRow("lag", lag.Records)
 	t.AddRow("behind", formatGroupBehind(lag))
 	if r := lag.Share; r != nil {
