@@ -10,9 +10,11 @@ import (
 const (
 	// quickWork is too little work to split. Another request would cost about as much.
 	quickWork = 5
-	// orderedWork is how much work a member of an ordered group holds. Its keys wait for all of it, and so
+	// orderedWork is how much work a member of an ordered group gets at a time. Its keys wait for all of it, and so
 	// does a planned leader change.
 	orderedWork = 100
+	// minAbsence is the least time without a request after which a member that holds records counts as absent.
+	minAbsence = 1000
 	// minPatience keeps a member that holds records from fetching in a busy loop.
 	minPatience = 2
 )
@@ -42,7 +44,7 @@ func (p *pace) note(records, time int64) {
 // recordsIn returns how many records the member finishes in a time; 0 if that is not known.
 func (p *pace) recordsIn(time int64) int64 { return int64(p.records * float64(time) / max(p.time, 1)) }
 
-// allowance returns how many records a member of an ordered group may hold. A member that is far away, or
+// allowance returns how many records a member of an ordered group may get at a time. A member that is far away, or
 // that writes each poll in one bulk, takes long even for one record. With twice that time its grants can grow.
 func (p *pace) allowance(c *Config) int64 {
 	return p.recordsIn(min(max(orderedWork, 2*p.timeOfOne), c.LockDuration/4))
@@ -60,32 +62,49 @@ func (q *Queue) fairShare(c *Config, r *Request) int64 {
 	if self == nil {
 		self = &member{}
 	}
-	var busy, idle int64
+	others := q.countOthers(c, r, self)
+	if q.isShared = others.idle > 0 || q.isShared && inFlight > self.held; !q.isShared && q.order == nil {
+		return unlimited
+	}
+	work := min(inFlight+q.countReady(c, r.End, c.MaxLocks), c.MaxLocks) - others.heldByAbsent
+	members := 1 + others.busy + others.idle
+	more := max((work+members-1)/members, self.recordsIn(quickWork)) - self.held
+	if allowance := self.allowance(c); q.order != nil {
+		more = min(more, r.MaxRecords, allowance, 2*allowance-self.held) // a client may fetch one grant ahead
+	}
+	if self.held == 0 || others.idle == 0 { // otherwise the record would wait, although no one else asks for it
+		return max(more, 1)
+	}
+	return max(more, 0)
+}
+
+// rivals are the members with which one shares.
+type rivals struct {
+	busy, idle int64
+	// heldByAbsent counts the records of members that have been at work for much longer than this one takes. Nothing
+	// is kept for them, since this one would have to fetch their shares in ever smaller parts.
+	heldByAbsent int64
+}
+
+// countOthers also forgets the members that have had no records for long.
+func (q *Queue) countOthers(c *Config, r *Request, self *member) (others rivals) {
 	for name, m := range q.members {
-		if m.held > 0 && m != self {
-			busy++
-		} else if m.held == 0 && q.now-m.usedAt > wire.Timestamp(c.LockDuration) {
+		switch silence := int64(q.now - m.usedAt); {
+		case m.held == 0 && silence > c.LockDuration:
 			delete(q.members, name)
+		case m.held == 0 || m == self:
+		case self.time > 0 && silence > max(minAbsence, int64(2*self.time)):
+			others.heldByAbsent += m.held
+		default:
+			others.busy++
 		}
 	}
 	for _, name := range r.Waiting {
 		if m := q.members[name]; name != r.Member && (m == nil || m.held == 0) {
-			idle++
+			others.idle++
 		}
 	}
-	if q.isShared = idle > 0 || q.isShared && busy > 0; !q.isShared && q.order == nil {
-		return unlimited
-	}
-	work := min(inFlight+q.countReady(c, r.End, c.MaxLocks), c.MaxLocks)
-	members := 1 + busy + idle
-	share := max((work+members-1)/members, self.recordsIn(quickWork))
-	if q.order != nil {
-		share = min(share, self.allowance(c), self.held+r.MaxRecords)
-	}
-	if self.held == 0 || idle == 0 { // otherwise the record would wait, although no one else asks for it
-		return max(share-self.held, 1)
-	}
-	return max(share-self.held, 0)
+	return others
 }
 
 // Patience returns after how many milliseconds a member's fetch should end without records; 0: at its own time.

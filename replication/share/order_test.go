@@ -208,3 +208,30 @@ func TestWaitingMembersShareABurst(t *testing.T) {
 		t.Error("a member that is alone again gets a share, or a short wait; want all records, as on Kafka")
 	}
 }
+
+func TestTheGrantsOfABulkWriterThatFetchesAheadGrow(t *testing.T) {
+	q := newKeyedQueue(100_000, func(at wire.Offset) uint64 { return uint64(at) })
+	present, most := q.fetch("m"), int64(0)
+	for range 40 {
+		next := q.fetch("m")
+		q.work(t, "m", present, 100)
+		present, most = next, max(most, next.Records)
+	}
+	if most != 500 {
+		t.Errorf("the largest grant has %d records, want 500", most)
+	}
+}
+
+func TestNothingIsKeptForMembersWithLongJobs(t *testing.T) {
+	q := newKeyedQueue(20, nil)
+	q.config.IsOrdered = false
+	members := []string{"a", "b", "c", "bulk"}
+	var g Grant
+	for _, member := range members {
+		g = q.fetch(member, members...)
+	}
+	q.work(t, "bulk", g, 100)
+	if q.now, q.end = 2000, 400; q.fetch("bulk").Records != 380 {
+		t.Error("a member gets a share, although the others have been at work for long; want all records")
+	}
+}

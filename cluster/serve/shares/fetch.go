@@ -122,7 +122,8 @@ func (e *exchange) acquire(targets []target, isLate bool) (a attempt) {
 	}
 	a.hasError = a.hasError || refused == len(e.partitions)
 	request, bytesLeft := e.Request.Request, e.MaxBytes
-	if e.MinBytes > 1 && !isLate && !a.hasError && e.bytesToDeliver(targets) < int64(min(e.MinBytes, e.MaxBytes)) {
+	// In an ordered queue, the further bytes may wait for the delivery of the first ones.
+	if e.MinBytes > 1 && !e.settings.IsOrdered && !isLate && !a.hasError && e.bytesToDeliver(targets) < int64(min(e.MinBytes, e.MaxBytes)) {
 		return a
 	}
 	for k := 0; k < len(targets) && (!a.hasRecords || request.MaxRecords > 0 && bytesLeft > 0); k++ {

@@ -35,6 +35,7 @@ func (e *exchange) lookAhead(t *target, a *attempt) *unreadableError {
 	var scan share.Scan
 	var r *reader
 	q.step(c, func(wire.Timestamp) {
+		c.LookAhead = q.s.lookAheadNow() // the scans of this pass in other partitions count too
 		next, isDue := q.machine.NextScan(&c.Config)
 		if limit := t.limit(c); isDue && !q.isScanning && next.First < limit {
 			scan, r, q.isScanning = next, newReader(t.partition.Log(), limit, c, 0, false), true

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -188,4 +189,39 @@ func TestAStalledQueueNamesTheOffsetAndNotTheKey(t *testing.T) {
 	s.set(kmsg.ConfigResourceTypeBroker, "", "cluster.memory.queues.bytes=0")
 	m.wantAll("201:last:1")
 	s.await("199 blocked", s.blocked)
+}
+
+func TestOneFetchOfManyPartitionsKeepsToTheMemoryBound(t *testing.T) {
+	const partitions, records = 20, 20_000
+	s := newShareSite(t, map[string]string{"cluster.memory.queues.bytes": fmt.Sprint(5 << 20)})
+	created, err := s.admin.CreateTopic(s.ctx, widePartitions, 1, nil, "t")
+	s.check(err)
+	s.setGroup(orderedGroup...)
+	other, m := s.join("other"), s.join("m")
+	s.await("[]", other.fetch)
+	m.topicID, m.leader = created.ID, other.leader
+	m.fetchWide(0)
+	writer := s.newClient(kgo.ManualFlushing(), kgo.MaxBufferedRecords(partitions*records))
+	for i := range partitions * records {
+		writer.Produce(s.ctx, &kgo.Record{Topic: "t", Partition: int32(i % partitions), Key: []byte("k")}, nil)
+	}
+	s.check(writer.Flush(s.ctx))
+	m.fetchWide(0)
+	var blocked int
+	if _, err := fmt.Sscan(s.blocked(), &blocked); err != nil || blocked == 0 || blocked > 4*records {
+		t.Errorf("%d records are in the look-ahead (%v), want those of a few partitions", blocked, err)
+	}
+}
+
+// The client fetches ahead, and would wait an hour for more bytes, or with its acknowledgements.
+func TestAnOrderedQueueDoesNotWaitForMoreBytes(t *testing.T) {
+	s := newOrderedSite(t, nil)
+	s.setGroup("share.auto.offset.reset=earliest")
+	s.writeKeys("a", "a", "a")
+	c := s.newClient(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"), kgo.FetchMinBytes(1<<20), kgo.FetchMaxWait(time.Hour))
+	for got := 0; got < 3; {
+		fetches := c.PollFetches(s.ctx)
+		s.check(fetches.Err())
+		got += fetches.NumRecords()
+	}
 }
