@@ -70,6 +70,7 @@ type guardedStore struct {
 	fatal       atomic.Pointer[error] // the first error with which raft must not continue; nil: there was none
 	hung        atomic.Bool           // a write was given up at its deadline, and has not ended yet
 	endDeleted  atomic.Bool           // the end of the log was deleted, and its replacement is not written yet
+	snapshotted atomic.Uint64         // raft needs no entry up to this index, since it has installed a snapshot
 	writerEnded chan struct{}         // closed when the writer goroutine has ended
 }
 
@@ -258,7 +259,7 @@ func (g *guardedStore) DeleteRange(from, to uint64) error {
 	if err != nil {
 		return err
 	}
-	deletesEnd := to >= last
+	deletesEnd := to >= last && to > g.snapshotted.Load()
 	remove := func() error { return g.checkedWrite(func() error { return g.Store.DeleteRange(from, to) }) }
 	err = g.write(remove, func() error {
 		if deletesEnd {

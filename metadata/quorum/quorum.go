@@ -80,6 +80,7 @@ type Quorum struct {
 	guarded      *guardedStore // the store that raft uses
 	snapshots    raft.SnapshotStore
 	trans        *transport
+	edge         snapshotEdge
 	requests     requestTracker // the requests to raft
 	indexAtOpen  wire.Index     // the last index of the log when Open read it
 	shutdownRaft func()         // begins to shut raft down; later calls do nothing
@@ -219,6 +220,7 @@ func (q *Quorum) startRaft(cached raft.LogStore, logger hclog.Logger) (err error
 	})
 	started := q.guarded.markRaftStarted()
 	q.indexAtOpen = q.LastIndex() // raft has added no entry yet: even a sole voter must win an election first
+	q.edge = snapshotEdge{log: cached, snapshots: q.snapshots, applied: q.raft.AppliedIndex, discard: q.discardBeforeSnapshot}
 	q.trans.firstVote.quorum.Store(q)
 	close(q.trans.started)
 	servers := q.raft.GetConfiguration()

@@ -92,6 +92,10 @@ func (t *transport) forward() {
 			if !t.admits(r) {
 				continue
 			}
+			if err := t.firstVote.quorum.Load().edge.adapt(r); err != nil {
+				r.Respond(nil, err)
+				continue
+			}
 			if vote, ok := r.Command.(*raft.RequestPreVoteRequest); ok && t.firstVote.applies(vote) {
 				t.forwarding.Go(func() { t.forwardVote(r, vote) })
 				continue
