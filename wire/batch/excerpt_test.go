@@ -61,3 +61,30 @@ func TestADamagedBatchHasNoIndex(t *testing.T) {
 		t.Error("got an index, whose excerpts would have sound checksums")
 	}
 }
+
+func FuzzExcerpt(f *testing.F) {
+	for _, codec := range everyCodec {
+		f.Add([]byte(build(f, Template{Codec: codec}, kafkaRecords(2, CodecNone, 0))), uint8(1), uint8(2))
+	}
+	f.Fuzz(func(t *testing.T, raw []byte, skipped, count uint8) {
+		h, err := Parse(raw)
+		if err != nil {
+			return
+		}
+		h = slices.Clone(h)
+		h.SetBaseOffset(0)
+		h.SetCRC()
+		index, err := NewIndex(h, plainLimit)
+		if err != nil {
+			return
+		}
+		first, last := wire.Offset(skipped), wire.Offset(skipped)+wire.Offset(count)
+		if got := index.Excerpt(func(yield func(_, _ wire.Offset) bool) { yield(first, last) }, plainLimit); got != nil {
+			for _, r := range unpack(t, got) {
+				if r.Offset < first || r.Offset > last {
+					t.Fatalf("the excerpt from %d to %d has offset %d", first, last, r.Offset)
+				}
+			}
+		}
+	})
+}
