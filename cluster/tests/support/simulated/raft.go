@@ -58,6 +58,12 @@ func (s *RaftStore) LastIndex() (uint64, error) {
 	return last, err
 }
 
+// DeleteRange implements [raft.LogStore]. raft compacts an empty log from index 0. The InmemStore would then take the
+// index before that, which wraps around, for its last one.
+func (s *RaftStore) DeleteRange(from, to uint64) error {
+	return s.InmemStore.DeleteRange(max(from, 1), to)
+}
+
 // HangWrites makes all writes wait until EndHang is called.
 func (s *RaftStore) HangWrites() {
 	c := make(chan struct{})
