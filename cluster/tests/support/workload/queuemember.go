@@ -61,7 +61,7 @@ func (w *Workload) runMembers(ctx context.Context, random *rand.Rand) {
 			return
 		}
 		m := &queueMember{Workload: w, id: fmt.Sprint("m", random.Uint32()), random: random, client: c, sessions: map[int32]*shareSession{}, isWide: random.IntN(2) == 0}
-		for end := time.Now().Add(milliseconds(random, 3000, 15000)); time.Now().Before(end) && backoff.Sleep(ctx, milliseconds(random, 50, 500)); {
+		for end := time.Now().Add(milliseconds(random, 3000, 15000)); time.Now().Before(end) && backoff.Sleep(ctx, m.pause()); {
 			m.work(ctx)
 		}
 		for _, s := range m.sessions {
@@ -73,6 +73,17 @@ func (w *Workload) runMembers(ctx context.Context, random *rand.Rand) {
 		}
 		c.Close()
 	}
+}
+
+// pause returns the time until a member's next fetches. At the end it hurries: in an ordered queue, each round
+// finishes only one record of a hot key, which may have hundreds.
+func (m *queueMember) pause() time.Duration {
+	m.queue.mu.Lock()
+	defer m.queue.mu.Unlock()
+	if m.queue.isFinal && m.options.OrdersQueue {
+		return 10 * time.Millisecond
+	}
+	return milliseconds(m.random, 50, 500)
 }
 
 func (m *queueMember) heartbeat(ctx context.Context) {
@@ -143,7 +154,7 @@ func (m *queueMember) answer(held []*delivery, isSent bool) (taken []*delivery) 
 func (m *queueMember) fetch(ctx context.Context, broker int32, s *shareSession, led map[partitionName]leader) bool {
 	request := kmsg.NewPtrShareFetchRequest()
 	request.GroupID, request.MemberID, request.ShareSessionEpoch = new(ShareGroup), &m.id, s.epoch
-	request.MaxWaitMillis, request.MaxRecords, request.BatchSize, request.ShareAcquireMode = 50, 1+m.random.Int32N(60), 10, int8(m.random.IntN(2))
+	request.MaxWaitMillis, request.MaxRecords, request.BatchSize, request.ShareAcquireMode = int32(min(m.pause().Milliseconds(), 50)), 1+m.random.Int32N(60), 10, int8(m.random.IntN(2))
 	all, topics := map[partitionName]leader{}, map[[16]byte]string{}
 	maps.Copy(all, led)
 	for name, l := range s.partitions {
