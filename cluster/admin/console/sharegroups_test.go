@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
@@ -41,6 +42,20 @@ func TestShareGroupsAreShownResetAndDeleted(t *testing.T) {
 	if w.cluster.IsShareGroup(w.ctx, hostileShare) {
 		t.Error("the group exists, want it deleted")
 	}
+}
+
+func TestAnOrderedQueueIsShownAndWarnsOfNewPartitions(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.fillQueue()
+	setting := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "kraftgo.share.ordering", Value: new("key")}
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: hostileShare}
+	resource.Configs = append(resource.Configs, setting)
+	_, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}).RequestWith(w.ctx, w.client())
+	w.check(err)
+	u.want(withQuery("/group", "name", hostileShare), "Blocked 0 wait for an earlier record with their key")
+	add := action{kind: "add-partitions", page: "/topics/jobs", form: values("partitions", "2")}
+	u.wantText(u.review(u.linkOf(add), add), http.StatusOK, "more partitions move keys of topic jobs")
 }
 
 // letter returns a dead letter of hostileShare, as any producer could write it.

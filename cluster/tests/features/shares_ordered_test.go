@@ -15,6 +15,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
 // Locks last a minute, so that none ends by itself.
@@ -78,6 +79,9 @@ func TestARecordWaitsForTheEarlierOnesWithItsKey(t *testing.T) {
 	s.writeKeys("a", "a", "b", "null", "null", "", "", "b")
 	m.wantAll("0:a:1 2:b:1 3:null:1 4:null:1 5::1")
 	s.await("3 blocked", s.blocked)
+	if got := nodetest.Metric(t, s.node, `kraftgo_share_records_blocked{group="g",topic="t"}`); got != 3 {
+		t.Errorf("the metric has %d blocked records, want 3", got)
+	}
 	other.wantAll("")
 	m.answer(0, release)
 	other.wantAll("0:a:2")
