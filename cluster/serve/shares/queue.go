@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -292,7 +293,7 @@ func (q *queue) problem() string {
 	case isStalled && stall.IsStuck:
 		return fmt.Sprintf("the record at offset %d is not finished, and so many later ones wait for its key that other keys wait too; "+
 			"'kraftgo consume %s --partition %d --from offset:%[1]d --count 1' shows it. Mend why it fails or takes long. "+
-			"If it waits for a retry, a lower kraftgo.share.retry.delay.ms brings that forward", stall.Offset, q.name.Topic, q.name.Partition)
+			"If it waits for a retry, a lower kraftgo.share.retry.delay.ms brings that forward", stall.Offset, escape.Argument(q.name.Topic), q.name.Partition)
 	case isStalled:
 		return fmt.Sprintf("the key of the record at offset %d has such a backlog that other keys wait for it; "+
 			"make its records quicker, or spread them over more keys", stall.Offset)
