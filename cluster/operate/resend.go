@@ -18,6 +18,9 @@ import (
 type Resend struct {
 	Target   string // a topic that exists
 	IsDryRun bool
+	// Partitioner chooses the partition of each key for which it returns true, also in the record's own
+	// topic. If it is nil, records keep their partition there, and murmur2 hashes keys in other topics.
+	Partitioner func(key []byte, partitions int) (int32, bool)
 	// OnLetter is called for each letter that is not a duplicate, before its record is sent. It may be nil.
 	OnLetter func(DeadLetter)
 }
@@ -44,6 +47,7 @@ func (c *Client) ResendDeadLetters(ctx context.Context, d DeadLetters, r Resend)
 		return result, err
 	}
 	defer w.producer.Close()
+	w.chosen = r.Partitioner
 	seen := map[[sha256.Size]byte]bool{}
 	var writeErr error
 	err = c.EachDeadRecord(ctx, d, []string{r.Target}, func(l DeadLetter) bool {
@@ -99,6 +103,7 @@ type letterWriter struct {
 	topic      string
 	partitions int
 	byKey      kgo.TopicPartitioner
+	chosen     func(key []byte, partitions int) (int32, bool) // [Resend.Partitioner]
 	unflushed  []*kgo.Record
 	bytes      int // of unflushed
 	written    int
@@ -120,12 +125,18 @@ func (c *Client) newLetterWriter(ctx context.Context, topic string) (*letterWrit
 	return &letterWriter{producer: producer, topic: topic, partitions: len(detail.Partitions), byKey: kgo.StickyKeyPartitioner(nil).ForTopic(topic)}, err
 }
 
-// add takes the Record of a letter. In its own topic it keeps its partition.
+// add takes the Record of a letter.
 func (w *letterWriter) add(ctx context.Context, origin *kgo.Record) error {
 	r := &kgo.Record{Topic: w.topic, Partition: origin.Partition, Key: origin.Key, Value: origin.Value, Headers: origin.Headers}
+	hashed, isHashed := int32(0), false
+	if w.chosen != nil {
+		hashed, isHashed = w.chosen(r.Key, w.partitions)
+	}
 	switch {
+	case isHashed:
+		r.Partition = hashed
 	case origin.Topic == w.topic && int(origin.Partition) < w.partitions:
-	case r.Key != nil:
+	case r.Key != nil && w.chosen == nil:
 		r.Partition = int32(w.byKey.Partition(r, w.partitions))
 	default:
 		r.Partition = int32((w.written + len(w.unflushed)) % w.partitions)

@@ -141,7 +141,7 @@ func resendFields(_ context.Context, v *visit) ([]field, error) {
 	if v.param("offset") == "" {
 		fields = append(fields, field{Name: "from", Label: "Dead letters from", Example: "start", Kind: "time", Hint: positionHint}, field{Name: "until", Label: "Until", Kind: "time", Example: "end"})
 	}
-	return fields, nil
+	return append(fields, partitionerField(keepsPartitionHint)), nil
 }
 
 // readLetterQuery returns the letter that the URL names, or else those of the form, and the flags that say the same.
@@ -171,7 +171,8 @@ func (v *visit) readLetterQuery(form url.Values) (q operate.DeadLetterQuery, fla
 func planResend(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	group, target := v.param("group"), strings.TrimSpace(form.Get("target"))
 	query, flags, err := v.readLetterQuery(form)
-	if err != nil {
+	partitioner, partitionerFlags, partitionerErr := readPartitioner(form)
+	if err = cmp.Or(err, partitionerErr); err != nil {
 		return nil, err
 	}
 	if _, err := v.topic(ctx, target); err != nil {
@@ -183,7 +184,7 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 	}
 	c := &change{
 		button: "Send again", next: deadLettersURL(group), topics: []string{target, letters.Topic},
-		Command: v.command("group resend", []string{group}, append(flags, flag("to-topic", target), "--yes")...),
+		Command: v.command("group resend", []string{group}, append(slices.Concat(flags, partitionerFlags), flag("to-topic", target), "--yes")...),
 	}
 	result, err := v.previewResend(ctx, c, letters, target)
 	if err != nil {
@@ -199,7 +200,7 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 	c.summary = counted(result.Sent, "record") + " will be written to " + target + ". The dead letters stay, and nothing marks them as sent: doing this again sends the same records again."
 	c.apply = func(ctx context.Context) error {
 		return v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
-			result, err := v.cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: target})
+			result, err := v.cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: target, Partitioner: partitioner})
 			if c.Done = "Sent " + counted(result.Sent, "record") + " to " + target + "."; result.Unsendable > 0 {
 				c.Done += " " + counted(result.Unsendable, "letter") + " could not be sent."
 			}

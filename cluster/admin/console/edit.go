@@ -42,7 +42,7 @@ func produceFields(ctx context.Context, v *visit) ([]field, error) {
 	if len(d.others) > 0 {
 		list = append(list, field{Name: "keep", Label: "Keep " + counted(len(d.others), "further header") + " that this form cannot show", Kind: "checkbox", Value: "1"})
 	}
-	return append(list, partition), nil
+	return append(list, partition, partitionerField("Without a partition, murmur2 hashes the key by default.")), nil
 }
 
 func (p *draftPart) encodingField() field {
@@ -115,10 +115,14 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 	r := &kgo.Record{Topic: v.param("topic"), Partition: records.AnyPartition}
 	r.Headers, err = d.readHeaders(form)
 	partitions, _, partitionErr := parsePartition(form.Get("partition"))
+	partitioner, flags, partitionerErr := readPartitioner(form)
 	key, keyErr := d.key.read(ctx, form, r)
 	value, valueErr := d.value.read(ctx, form, r)
-	if err = cmp.Or(keyErr, valueErr, err, partitionErr); err != nil {
+	if err = cmp.Or(keyErr, valueErr, err, partitionErr, partitionerErr); err != nil {
 		return nil, err
+	}
+	if partitions != nil && partitioner != nil {
+		return nil, errors.New("a partitioner chooses the partition by the key: clear the partition, or choose the default partitioner")
 	}
 	if partitions != nil {
 		r.Partition = partitions[0]
@@ -126,7 +130,7 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 	if recordBytes(r) > maxRecordFormBytes { // the plan keeps the record
 		return nil, errors.New("the record would have more than 1 MiB; leave out its large headers, or use 'kraftgo produce'")
 	}
-	c, err := v.writeChange(ctx, r)
+	c, err := v.writeChange(ctx, r, flags)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +143,7 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 			c.notes = append(c.notes, "The key has changed, but the partition is still that of the original. Clear the partition to choose it by the key.")
 		}
 	}
-	c.apply = func(ctx context.Context) error { return v.write(ctx, c, r) }
+	c.apply = func(ctx context.Context) error { return v.write(ctx, c, r, partitioner) }
 	return c, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -30,8 +31,26 @@ func recordBytes(r *kgo.Record) int {
 	return size
 }
 
-// writeChange returns the change for a record, without its function apply.
-func (v *visit) writeChange(ctx context.Context, r *kgo.Record) (*change, error) {
+// partitionerField returns the field for --partitioner. The hint says what happens without a choice.
+func partitionerField(hint string) field {
+	f := field{Name: "partitioner", Label: "Partitioner", Choices: []choice{{"", "default"}}, Hint: hint + " Choose the hash of the topic's producers: " + records.PartitionerNames + "."}
+	for _, name := range slices.Sorted(maps.Keys(records.Partitioners)) {
+		f.Choices = append(f.Choices, choice{name, name})
+	}
+	return f
+}
+
+// readPartitioner returns the choice in partitionerField, and the flags that say the same.
+func readPartitioner(form url.Values) (_ records.Partitioner, flags []string, _ error) {
+	p, err := records.ParsePartitioner(form.Get("partitioner"))
+	if p != nil {
+		flags = []string{flag("partitioner", form.Get("partitioner"))}
+	}
+	return p, flags, err
+}
+
+// writeChange returns the change for a record, without its function apply. The flags are for its command.
+func (v *visit) writeChange(ctx context.Context, r *kgo.Record, flags []string) (*change, error) {
 	t, err := v.topic(ctx, r.Topic)
 	if err != nil {
 		return nil, err
@@ -53,7 +72,7 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record) (*change, error)
 		c.confirm = r.Topic
 	}
 	if c.notes = v.schemaWarnings(ctx, r); recordBytes(r) > maxCommandBytes {
-		c.Command = v.command("produce", []string{r.Topic}, "--input json --file record.json")
+		c.Command = v.command("produce", []string{r.Topic}, append(flags, "--input json --file record.json")...)
 		return c, nil
 	}
 	var line strings.Builder
@@ -61,16 +80,13 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record) (*change, error)
 	e.SetEscapeHTML(false)
 	err = e.Encode(jsonRecord(r))
 	text := strings.NewReplacer(`'`, `\u0027`, `"partition":null,`, "").Replace(escape.JSON(strings.TrimSpace(line.String())))
-	c.Command = `printf '%s\n' '` + text + "' |\n" + v.command("produce", []string{r.Topic}, "--input json")
+	c.Command = `printf '%s\n' '` + text + "' |\n" + v.command("produce", []string{r.Topic}, append(flags, "--input json")...)
 	return c, err
 }
 
 // write sends a record with a client of its own, whose end also ends the attempts.
-func (s *session) write(ctx context.Context, c *change, r *kgo.Record) error {
-	options := append(slices.Clip(s.options), kgo.ProducerBatchMaxBytes(maxPlainBytes), kgo.RecordDeliveryTimeout(15*time.Second))
-	if r.Partition >= 0 {
-		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	}
+func (s *session) write(ctx context.Context, c *change, r *kgo.Record, partitioner records.Partitioner) error {
+	options := append(slices.Clip(s.options), kgo.ProducerBatchMaxBytes(maxPlainBytes), kgo.RecordDeliveryTimeout(15*time.Second), kgo.RecordPartitioner(partitioner))
 	client, err := kgo.NewClient(options...)
 	if err != nil {
 		return err
@@ -92,30 +108,39 @@ func (s *session) write(ctx context.Context, c *change, r *kgo.Record) error {
 	return s.cluster.ExplainRefusedWrite(ctx, r.Topic, operate.WrapError("write to "+r.Topic, err))
 }
 
+const keepsPartitionHint = "By default, a record keeps its partition in its own topic, and murmur2 hashes its key in another one."
+
 func sendAgainFields(_ context.Context, v *visit) ([]field, error) {
-	return []field{{Name: "target", Label: "To the topic", Value: v.param("topic"), Hint: "The copy has the same key, value and headers, and a new timestamp. In the same topic it goes to the same partition."}}, nil
+	return []field{
+		{Name: "target", Label: "To the topic", Value: v.param("topic"), Hint: "The copy has the same key, value and headers, and a new timestamp."},
+		partitionerField(keepsPartitionHint),
+	}, nil
 }
 
 // planSendAgain keeps only the record's place, and reads it again later: a session may have several plans.
 func planSendAgain(ctx context.Context, v *visit, form url.Values) (c *change, err error) {
 	source, target := v.param("topic"), strings.TrimSpace(form.Get("target"))
+	partitioner, flags, err := readPartitioner(form)
+	if err != nil {
+		return nil, err
+	}
 	var notes []string
 	withCopy := func(ctx context.Context, use func(*kgo.Record) error) error {
 		return v.withRecord(ctx, source, func(r *storedRecord) error {
-			if notes = r.outcome.notes(); target != source {
+			if notes = r.outcome.notes(); target != source || partitioner.Hashes(r.Key) {
 				r.Partition = records.AnyPartition
 			}
 			return use(&kgo.Record{Topic: target, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
 		})
 	}
 	err = withCopy(ctx, func(r *kgo.Record) (err error) {
-		c, err = v.writeChange(ctx, r)
+		c, err = v.writeChange(ctx, r, flags)
 		return err
 	})
 	if err == nil {
 		c.notes = append(notes, c.notes...)
 		c.apply = func(ctx context.Context) error {
-			return withCopy(ctx, func(r *kgo.Record) error { return v.write(ctx, c, r) })
+			return withCopy(ctx, func(r *kgo.Record) error { return v.write(ctx, c, r, partitioner) })
 		}
 	}
 	return c, err

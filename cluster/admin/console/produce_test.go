@@ -3,6 +3,11 @@ package console_test
 import (
 	"net/http"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 func TestARefusedWriteNamesTheMirror(t *testing.T) {
@@ -11,4 +16,36 @@ func TestARefusedWriteNamesTheMirror(t *testing.T) {
 	w.startMirror()
 	review := u.do("/change/produce?topic=copied", values("value", "v"))
 	u.wantText(u.do("/apply", applyForm(review, "")), http.StatusUnprocessableEntity, "read-only copy that mirror old keeps")
+}
+
+// Of 12 partitions, the key "hello" has 9 with murmur2, 10 with crc32, and 3 with fnv1a.
+func TestFormsThatWriteHashKeysWithTheChosenPartitioner(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 12, 1)
+	w.produce(&kgo.Record{Topic: "t", Key: []byte("hello"), Value: []byte("v")})
+	write := func(link, command, done string, form ...string) {
+		t.Helper()
+		u.see(link, "Partitioner")
+		review := u.wantText(u.do(link, values(form...)), http.StatusOK, command)
+		u.wantText(u.do("/apply", applyForm(review, "")), http.StatusOK, done)
+	}
+	const produce, again = "/change/produce?topic=t", "/change/send-again?topic=t&partition=0&offset=0"
+	write(produce, "produce t", "to partition 9,", "key", "hello", "value", "v")
+	write(produce, "--partitioner crc32", "to partition 10,", "key", "hello", "value", "v", "partitioner", "crc32")
+	write(again, "produce t", "to partition 0,", "target", "t")
+	write(again, "--partitioner crc32", "to partition 10,", "target", "t", "partitioner", "crc32")
+	u.wantText(u.do(produce, values("value", "v", "partition", "1", "partitioner", "crc32")), http.StatusUnprocessableEntity, "clear the partition")
+	u.wantText(u.do(produce, values("value", "v", "partitioner", "md5")), http.StatusUnprocessableEntity, "want murmur2")
+
+	w.createTopic("dlq.t", 1, 1, "errors.deadletterqueue.group.enable=true")
+	w.check(w.cluster.ChangeSettings(w.ctx, operate.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: "g"},
+		[]operate.SettingChange{{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.t")}}))
+	letter := &kgo.Record{Topic: "dlq.t", Key: []byte("hello"), Value: []byte("v")}
+	for name, value := range map[string]string{"topic": "t", "partition": "0", "offset": "0", "group": "g"} {
+		letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: "__dlq.errors." + name, Value: []byte(value)})
+	}
+	w.produce(letter)
+	write("/change/resend?group=g", "--partitioner fnv1a", "Sent 1 record", "target", "t", "partitioner", "fnv1a")
+	u.see("/topics/t/record?partition=3&offset=0", "hello")
 }

@@ -36,6 +36,10 @@ type Reader struct {
 	Headers   []kgo.RecordHeader // of all records; a JSON line may add more
 	Partition int32              // of records whose line names none
 	Encoder   *Encoder           // nil: keys and values are sent as they are written
+
+	// Partitioner is the user's choice. The reader only notes a line that overrules it.
+	Partitioner    Partitioner
+	notedPartition bool
 }
 
 // NewReader returns a reader of raw lines of up to limit bytes.
@@ -101,6 +105,11 @@ func (r *Reader) nextAsWritten() (*kgo.Record, error) {
 	if r.JSON {
 		if err := r.readJSON(out, line); err != nil {
 			return nil, fmt.Errorf("line %d: %w", r.line, err)
+		}
+		// The line wins, as it does over --partition, and as a record's partition does in every client.
+		if !r.notedPartition && out.Partition != AnyPartition && r.Partitioner.Hashes(out.Key) {
+			r.notedPartition = true
+			r.Note(fmt.Sprintf("line %d names its partition, so --partitioner has no effect on it or on other such lines; \"jq -c 'del(.partition)'\" removes the field", r.line))
 		}
 		return out, nil
 	}

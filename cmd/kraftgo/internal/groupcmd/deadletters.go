@@ -43,6 +43,9 @@ const resendHelp = `Example:
 Records keep their key, value and own headers, and get a new timestamp. In the topic from which they came they keep their
 partition. Every group that reads the topic gets them, and a warning names the others.
 
+In another topic, a key chooses the partition by its murmur2 hash. With --partitioner HASH it does so by that hash, in every topic.
+` + cmdline.PartitionerHelp + `
+
 If a dead letter has no copy of its record, the record is read from the origin. If the origin does not have it any more, the letter is
 named, the others are sent, and the exit code is 2.
 
@@ -70,7 +73,7 @@ func deadLettersCommand() *cli.Command {
 func resendCommand() *cli.Command {
 	return &cli.Command{
 		Name: "resend", Usage: "send the records of dead letters again; without --yes only count them", UsageText: "kraftgo group resend GROUP --to-topic TOPIC [--yes] [flags]", Description: resendHelp,
-		Flags:  letterFlags(&cli.StringFlag{Name: "to-topic", Usage: "write the records to `TOPIC`, which must exist"}, &cli.BoolFlag{Name: "yes", Usage: "apply the change"}),
+		Flags:  letterFlags(&cli.StringFlag{Name: "to-topic", Usage: "write the records to `TOPIC`, which must exist"}, cmdline.PartitionerFlag(), &cli.BoolFlag{Name: "yes", Usage: "apply the change"}),
 		Action: exit.EndOnSignal(groupResend),
 	}
 }
@@ -214,6 +217,10 @@ func groupResend(c *cli.Context) error {
 	if report.Topic == "" {
 		return errors.New("to which topic? Give --to-topic TOPIC. Every group that reads it gets the records")
 	}
+	partitioner, err := cmdline.ReadPartitioner(c)
+	if err != nil {
+		return err
+	}
 	connection.NoteDefaultProfile(c)
 	return connection.WithSession(c, func(s *connection.Session) error {
 		letters, err := findDeadLetters(c, s, group, query)
@@ -231,7 +238,7 @@ func groupResend(c *cli.Context) error {
 		for _, warning := range report.Warnings {
 			output.PrintNote(c, "warning: %s", warning)
 		}
-		report.ResendResult, err = s.Cluster.ResendDeadLetters(c.Context, letters, operate.Resend{Target: report.Topic, IsDryRun: report.DryRun, OnLetter: func(l operate.DeadLetter) {
+		report.ResendResult, err = s.Cluster.ResendDeadLetters(c.Context, letters, operate.Resend{Target: report.Topic, IsDryRun: report.DryRun, Partitioner: partitioner, OnLetter: func(l operate.DeadLetter) {
 			if noteUnsendable(c, l); l.Unsendable != "" {
 				report.UnsendableLetters = append(report.UnsendableLetters, l)
 			}

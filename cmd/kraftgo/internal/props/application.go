@@ -1,12 +1,14 @@
 package props
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
@@ -89,9 +91,31 @@ func noteIgnoredProperties(c *cli.Context, properties map[string]string) {
 	hasWeakAcks := c.String("acks") == "0" || c.String("acks") == "1"
 	note("enable.idempotence", hasWeakAcks && isTrue(properties["enable.idempotence"]), "without acks=all, a retry may write a record twice")
 	if !c.IsSet("partition") {
-		const byMurmur2 = "keys are hashed with murmur2, and may go to other partitions than the application's; --partition chooses one"
-		note("partitioner.class", !strings.HasSuffix(properties["partitioner.class"], ".DefaultPartitioner"), byMurmur2)
-		note("partitioner", !strings.HasPrefix(properties["partitioner"], "murmur2"), byMurmur2)
-		note("partitioner.ignore.keys", isTrue(properties["partitioner.ignore.keys"]), byMurmur2)
+		used := cmp.Or(strings.ToLower(c.String("partitioner")), records.DefaultPartitioner)
+		for _, property := range []string{"partitioner.class", "partitioner", "partitioner.ignore.keys"} {
+			wanted := hashOfProperty(property, properties[property])
+			next := "--partitioner chooses another hash, and --partition a partition"
+			if wanted != "" {
+				next = "--partitioner " + wanted + " hashes them as the application does"
+			}
+			isOff := property == "partitioner.ignore.keys" && !isTrue(properties[property])
+			note(property, wanted != used && !isOff, "keys are hashed with "+used+", and may go to other partitions than the application's; "+next)
+		}
 	}
+}
+
+// hashOfProperty returns the value of --partitioner that hashes keys as a client with a property does,
+// or "" if there is none.
+func hashOfProperty(property, value string) string {
+	// librdkafka's partitioners with this suffix differ only for records without a key.
+	name := strings.TrimSuffix(value, "_random")
+	switch {
+	case property == "partitioner.class" && strings.HasSuffix(value, ".DefaultPartitioner"):
+		return records.DefaultPartitioner
+	case property == "partitioner" && name == "consistent":
+		return "crc32"
+	case property == "partitioner" && records.Partitioners[name] != nil:
+		return name
+	}
+	return ""
 }

@@ -3,7 +3,6 @@ package recordcmd
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -86,13 +85,13 @@ func (r *consumeRun) noteSurvey(c *cli.Context) {
 // readKeyToFind checks --partitioner, and returns the key whose partition is to be read. It returns
 // nil if the flag is not set.
 func readKeyToFind(c *cli.Context, f records.Filter, topics int) ([]byte, error) {
-	name := c.String("partitioner")
+	partitioner, err := cmdline.ReadPartitioner(c)
 	key, isExact := f.Key.Exact()
 	switch {
-	case name == "":
+	case partitioner == nil:
+		return nil, err
+	case c.Command.Name == "copy": // its flag is about the target, and all of the source is read
 		return nil, nil
-	case records.Partitioners[strings.ToLower(name)] == nil:
-		return nil, fmt.Errorf("--partitioner %s: want %s", name, records.PartitionerNames)
 	case !isExact:
 		return nil, errors.New("--partitioner needs --key with the whole key")
 	case topics != 1 || c.Bool("regex") || c.IsSet("partition") || c.IsSet("group"):

@@ -35,6 +35,9 @@ Records keep their key, value, headers and timestamp. If both topics have the sa
 their partition. Otherwise the key chooses it, as in Java's clients. If TARGET does not exist, it is created with the
 partitions and the settings of SOURCE.
 
+With --partitioner HASH, a key always chooses the partition, even if both topics have the same number.
+` + cmdline.PartitionerHelp + `
+
 The copy ends at the end of SOURCE as it is now; with --follow it continues. With --group, the next run with the same
 group resumes where this one ended. After a failure, the next run may copy some records again.
 
@@ -50,6 +53,7 @@ func CopyCommand() *cli.Command {
 			&cli.StringFlag{Name: "from", Usage: "begin at `PLACE`: start, end, offset:N or a time", DefaultText: "start"},
 			&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "end"},
 			&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
+			cmdline.PartitionerFlag(),
 			&cli.BoolFlag{Name: "follow", Usage: "keep copying new records until Ctrl-C"},
 			&cli.StringFlag{Name: "group", Usage: "read as a member of `GROUP`, and commit to it"},
 			&cli.IntFlag{Name: "count", Usage: "end after `N` records", DefaultText: "no limit"},
@@ -113,6 +117,7 @@ type copySink struct {
 	client         *kgo.Client
 	topic          string
 	keepsPartition bool
+	partitioner    records.Partitioner // if it hashes a key, that wins over keepsPartition
 	// mustAwait says that flush waits until all records are acknowledged, because their offsets are
 	// committed next.
 	mustAwait bool
@@ -131,6 +136,10 @@ type copySink struct {
 // newCopySink connects to the cluster of the target, and creates the topic there if it does not
 // exist. The session from is for the cluster of the source.
 func newCopySink(ctx context.Context, c *cli.Context, from *connection.Session, target connection.Settings, source, topic string) (*copySink, error) {
+	partitioner, err := cmdline.ReadPartitioner(c)
+	if err != nil {
+		return nil, err
+	}
 	described, err := from.Cluster.DescribeTopics(from.Ctx, source)
 	if err != nil {
 		return nil, err
@@ -161,9 +170,9 @@ func newCopySink(ctx context.Context, c *cli.Context, from *connection.Session, 
 	if err != nil {
 		return nil, err
 	}
-	out := &copySink{topic: topic, keepsPartition: count == len(described[0].Partitions)}
+	out := &copySink{topic: topic, keepsPartition: count == len(described[0].Partitions), partitioner: partitioner}
 	options := []kgo.Opt{
-		kgo.RecordPartitioner(newPresetPartitioner()), kgo.UnknownTopicRetries(unknownTopicRetries),
+		kgo.RecordPartitioner(partitioner), kgo.UnknownTopicRetries(unknownTopicRetries),
 		kgo.ProducerBatchCompression(kgo.Lz4Compression(), kgo.NoCompression()), kgo.WithHooks(&outageReporter{c: c}),
 		out.refusals.option(to.Client),
 	}
@@ -234,7 +243,7 @@ func growingReplicas(s *connection.Session) (count int, ok bool) {
 // add implements [recordSink].
 func (s *copySink) add(r *kgo.Record) {
 	record := &kgo.Record{Topic: s.topic, Partition: records.AnyPartition, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}
-	if s.keepsPartition {
+	if s.keepsPartition && !s.partitioner.Hashes(r.Key) {
 		record.Partition = r.Partition
 	}
 	partition, offset := r.Partition, r.Offset

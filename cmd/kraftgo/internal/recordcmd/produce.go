@@ -29,6 +29,7 @@ const produceHelp = `Example:
 
   kraftgo produce orders < events.jsonl
   echo 'k1:hello' | kraftgo produce orders --key-separator :
+  echo 'k1:-' | kraftgo produce customers --key-separator : --null-value - --partitioner crc32
   kraftgo produce logs --file app.log --progress-file app.progress
   kraftgo consume orders --from start --until end --format json | kraftgo produce copy --input json
   kraftgo produce orders --input csv --key-column id --json-column amount < orders.csv
@@ -39,6 +40,10 @@ key, value (a string, null, or other JSON, which is sent as its text), keyBase64
 are not text), headers ([{"key":"k","value":"v"}]), partition and timestamp (ms or RFC 3339). With --input csv, the
 first row names the columns, and each further row becomes a JSON object with these fields. Empty rows are left out. If
 the names have blanks after all separators, blanks around fields are left out too. A first column without a name is column1.
+
+A key chooses the partition by its murmur2 hash, unless --partition or a JSON line names one. If an application with another hash
+writes the same keys, give --partitioner HASH. Otherwise records are out of order, and tombstones do not delete their keys.
+` + cmdline.PartitionerHelp + `
 
 With --encode, each value is JSON as 'kraftgo consume --decode' prints it. It is sent as Avro, Protobuf or JSON with the id of
 its schema, as Confluent's serializers do it. The schema is the latest version of the subject TOPIC-value. --subject,
@@ -81,6 +86,7 @@ func ProduceCommand() *cli.Command {
 			&cli.BoolFlag{Name: "crlf", Usage: "remove the CR from the end of raw lines, which programs for Windows write"},
 			cmdline.RepeatedFlag("header", "add a header, `KEY=VALUE`, to every record"),
 			&cli.IntFlag{Name: "partition", Usage: "send to partition `N`", DefaultText: "by the key"},
+			cmdline.PartitionerFlag(),
 			&cli.StringFlag{Name: "acks", Value: "all", Usage: "which `REPLICAS` must acknowledge a record: all (the in-sync replicas), 1 (the leader) or 0 (none)"},
 			&cli.StringFlag{Name: "compression", Value: "none", Usage: "`CODEC`: none, gzip, snappy, lz4 or zstd"},
 			&cli.Float64Flag{Name: "rate", Usage: "at most `N` records per second", DefaultText: "no limit"},

@@ -1,6 +1,7 @@
 package recordcmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -145,8 +146,16 @@ func produceOptions(c *cli.Context, reader *input) ([]kgo.Opt, error) {
 	if timeout := c.Duration("timeout"); timeout <= 0 {
 		return nil, fmt.Errorf("--timeout %s: want more than 0", timeout)
 	}
-	if reader.JSON || reader.Partition != records.AnyPartition {
-		out = append(out, kgo.RecordPartitioner(newPresetPartitioner()))
+	partitioner, err := cmdline.ReadPartitioner(c)
+	if err != nil {
+		return nil, err
+	}
+	if partitioner != nil && c.IsSet("partition") {
+		return nil, errors.New("--partition and --partitioner: give only one of them")
+	}
+	reader.Partitioner = partitioner
+	if partitioner != nil || reader.JSON || reader.Partition != records.AnyPartition {
+		out = append(out, kgo.RecordPartitioner(partitioner))
 	}
 	return out, nil
 }
@@ -160,42 +169,6 @@ func batchLimit(s *connection.Session, topic string) int32 {
 		return 0
 	}
 	return int32(min(max(n, 1<<10), maxLineBytes-1<<20))
-}
-
-// presetPartitioner is a partitioner for records that may have a partition already, from their
-// input line or from --partition. For records with records.AnyPartition, the client's default partitioner
-// chooses.
-type presetPartitioner struct{ inner kgo.Partitioner }
-
-func newPresetPartitioner() kgo.Partitioner { return presetPartitioner{kgo.StickyKeyPartitioner(nil)} }
-
-// ForTopic implements kgo.Partitioner.
-func (p presetPartitioner) ForTopic(topic string) kgo.TopicPartitioner {
-	return presetTopicPartitioner{p.inner.ForTopic(topic)}
-}
-
-// presetTopicPartitioner is presetPartitioner for one topic.
-type presetTopicPartitioner struct{ kgo.TopicPartitioner }
-
-// RequiresConsistency implements kgo.TopicPartitioner.
-func (p presetTopicPartitioner) RequiresConsistency(r *kgo.Record) bool {
-	return r.Partition != records.AnyPartition || p.TopicPartitioner.RequiresConsistency(r)
-}
-
-// Partition implements kgo.TopicPartitioner.
-func (p presetTopicPartitioner) Partition(r *kgo.Record, n int) int {
-	if r.Partition != records.AnyPartition {
-		return int(r.Partition) // the record fails if the partition does not exist
-	}
-	return p.TopicPartitioner.Partition(r, n)
-}
-
-// OnNewBatch implements kgo.TopicPartitionerOnNewBatch, so that the default partitioner can choose
-// another partition for the next batch.
-func (p presetTopicPartitioner) OnNewBatch() {
-	if inner, ok := p.TopicPartitioner.(kgo.TopicPartitionerOnNewBatch); ok {
-		inner.OnNewBatch()
-	}
 }
 
 // progressLine shows at a terminal how far a run is. It prints one line, and overwrites that line

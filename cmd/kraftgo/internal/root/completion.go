@@ -4,6 +4,7 @@ import (
 	"context"
 	"embed"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
@@ -70,12 +72,13 @@ func completeCommand() *cli.Command {
 var flagValues = map[string][]string{
 	"acks": {"all", "1", "0"}, "compression": {"none", "gzip", "snappy", "lz4", "zstd"}, "input": {"raw", "json", "csv"}, "until": {"end"},
 	"from": {"start", "end", "offset:"}, "to": {"start", "end", "offset:"}, "isolation": {"read_committed", "read_uncommitted"},
-	"state":     strings.Fields(strings.ToLower(recordcmd.JoinTransactionStates(" "))),
-	"mechanism": {"scram-sha-256", "scram-sha-512", "both"},
-	"only":      {"topics", "groups", "users", "acls", "quotas", "subjects"},
-	"type":      {"avro", "protobuf", "json"},
-	"level":     {"none", "backward", "forward", "full", "backward_transitive", "forward_transitive", "full_transitive"},
-	"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"},
+	"state":       strings.Fields(strings.ToLower(recordcmd.JoinTransactionStates(" "))),
+	"partitioner": slices.Sorted(maps.Keys(records.Partitioners)),
+	"mechanism":   {"scram-sha-256", "scram-sha-512", "both"},
+	"only":        {"topics", "groups", "users", "acls", "quotas", "subjects"},
+	"type":        {"avro", "protobuf", "json"},
+	"level":       {"none", "backward", "forward", "full", "backward_transitive", "forward_transitive", "full_transitive"},
+	"log-level":   {"debug", "info", "warn", "error"}, "log-format": {"text", "json"},
 }
 
 // argumentKinds has, for each command that takes names as arguments, the kind of these names:
