@@ -135,6 +135,9 @@ func (o *Options) checkBatch(h Header) (Result, *Refusal) {
 	return o.checkRecords(h)
 }
 
+// whoseSizeLimit ends the refusal of a large batch. Producers have limits with similar names.
+const whoseSizeLimit = "That is the topic's max.message.bytes, whose default is the brokers' message.max.bytes."
+
 // checkOffsetSizeAndCRC checks the base offset, the size and the checksum of a batch. Kafka also
 // checks these before it looks at the other fields and at the records.
 func (o *Options) checkOffsetSizeAndCRC(h Header) *Refusal {
@@ -144,7 +147,7 @@ func (o *Options) checkOffsetSizeAndCRC(h Header) *Refusal {
 	}
 	if len(h) > o.MaxMessageBytes {
 		return refuse(wire.ErrMessageTooLarge, "The record batch size in the append to %s is %d bytes which exceeds the "+
-			"maximum configured value of %d).", o.TopicPartition, len(h), o.MaxMessageBytes)
+			"maximum configured value of %d. "+whoseSizeLimit, o.TopicPartition, len(h), o.MaxMessageBytes)
 	}
 	if h.CheckCRC() != nil {
 		return refuse(wire.ErrCorruptMessage, "Record is corrupt (stored crc = %d) in topic partition %s.",
@@ -333,7 +336,7 @@ func (o *Options) rewrite(h Header, plain []byte, codec Codec, inOrder bool, lat
 // refuseRewritten returns the refusal of a batch that is too large after it was rewritten.
 func (o *Options) refuseRewritten(size int) *Refusal {
 	return refuse(wire.ErrMessageTooLarge, "Message batch size is %d bytes in append to partition %s which exceeds the "+
-		"maximum configured size of %d.", size, o.TopicPartition, o.MaxMessageBytes)
+		"maximum configured size of %d. "+whoseSizeLimit, size, o.TopicPartition, o.MaxMessageBytes)
 }
 
 // renumber appends to dst the records of plain with offset deltas that count up from 0. The caller

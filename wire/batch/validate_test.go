@@ -34,7 +34,7 @@ func TestRefusals(t *testing.T) {
 		{"bytes after the batch", append(changedBatch(t, CodecNone, none), 0), nil, wire.ErrInvalidRecord, "exactly one record batch"},
 		{"negative length", changedBatch(t, CodecNone, func(h Header) { h[lengthAt] = 0xff }), nil, wire.ErrCorruptMessage, "impossible length"},
 		{"base offset above 0", changedBatch(t, CodecNone, func(h Header) { h.SetBaseOffset(7) }), nil, wire.ErrInvalidRecord, "should be 0, but it is 7"},
-		{"one byte larger than max.message.bytes", changedBatch(t, CodecNone, none), func(o *Options) { o.MaxMessageBytes = 414 }, wire.ErrMessageTooLarge, "is 415 bytes"},
+		{"one byte larger than max.message.bytes", changedBatch(t, CodecNone, none), func(o *Options) { o.MaxMessageBytes = 414 }, wire.ErrMessageTooLarge, "is 415 bytes which exceeds the maximum configured value of 414. That is the topic's max.message.bytes"},
 		{"unknown codec", changedBatch(t, CodecNone, func(h Header) { h[attributesAt+1] |= 5 }), nil, wire.ErrUnsupportedCompressionType, "type id: 5"},
 		{"negative producer epoch", changedBatch(t, CodecNone, func(h Header) {
 			binary.BigEndian.PutUint64(h[producerIDAt:], 7)
