@@ -6,11 +6,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -65,7 +65,7 @@ func (c *Client) ResendDeadLetters(ctx context.Context, d DeadLetters, r Resend)
 		case r.IsDryRun:
 			result.Sent++
 		default:
-			writeErr = w.add(ctx, l.Record)
+			writeErr = w.add(ctx, l)
 		}
 		return writeErr == nil
 	})
@@ -100,13 +100,20 @@ const (
 // letterWriter writes records to one topic.
 type letterWriter struct {
 	producer   *kgo.Client
+	limit      *producing.Limit
 	topic      string
 	partitions int
 	byKey      kgo.TopicPartitioner
 	chosen     func(key []byte, partitions int) (int32, bool) // [Resend.Partitioner]
-	unflushed  []*kgo.Record
+	unflushed  []letterRecord
 	bytes      int // of unflushed
 	written    int
+}
+
+// letterRecord is a record to write, and the place of its letter, by which a user can leave it out.
+type letterRecord struct {
+	*kgo.Record
+	letter RecordPlace
 }
 
 // newLetterWriter returns a writer with a client of its own, whose end also ends the attempts to write.
@@ -117,16 +124,15 @@ func (c *Client) newLetterWriter(ctx context.Context, topic string) (*letterWrit
 	if err != nil {
 		return nil, err
 	}
-	options := append(slices.Clip(c.kafka.Opts()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	if limit, err := strconv.ParseInt(c.TopicSetting(ctx, topic, "max.message.bytes"), 10, 32); err == nil {
-		options = append(options, kgo.ProducerBatchMaxBytes(int32(min(max(limit, 1<<10), 99<<20)))) // the range that the client takes
-	}
-	producer, err := kgo.NewClient(options...)
-	return &letterWriter{producer: producer, topic: topic, partitions: len(detail.Partitions), byKey: kgo.StickyKeyPartitioner(nil).ForTopic(topic)}, err
+	limit := producing.FindLimit(ctx, c.kafka, topic)
+	options := append(producing.WatchResponses(c.kafka, limit.NoteResponse), limit.Option(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer, err := kgo.NewClient(slices.Concat(c.kafka.Opts(), options)...)
+	return &letterWriter{producer: producer, limit: limit, topic: topic, partitions: len(detail.Partitions), byKey: kgo.StickyKeyPartitioner(nil).ForTopic(topic)}, err
 }
 
 // add takes the Record of a letter.
-func (w *letterWriter) add(ctx context.Context, origin *kgo.Record) error {
+func (w *letterWriter) add(ctx context.Context, l DeadLetter) error {
+	origin := l.Record
 	r := &kgo.Record{Topic: w.topic, Partition: origin.Partition, Key: origin.Key, Value: origin.Value, Headers: origin.Headers}
 	hashed, isHashed := int32(0), false
 	if w.chosen != nil {
@@ -141,7 +147,7 @@ func (w *letterWriter) add(ctx context.Context, origin *kgo.Record) error {
 	default:
 		r.Partition = int32((w.written + len(w.unflushed)) % w.partitions)
 	}
-	w.unflushed, w.bytes = append(w.unflushed, r), w.bytes+len(r.Key)+len(r.Value)
+	w.unflushed, w.bytes = append(w.unflushed, letterRecord{r, l.RecordPlace}), w.bytes+len(r.Key)+len(r.Value)
 	for _, h := range r.Headers {
 		w.bytes += len(h.Key) + len(h.Value)
 	}
@@ -159,11 +165,13 @@ func (w *letterWriter) flush(ctx context.Context) error {
 	var written int
 	var failure error
 	for _, r := range w.unflushed {
-		w.producer.Produce(ctx, r, func(_ *kgo.Record, err error) {
+		w.producer.Produce(ctx, r.Record, func(_ *kgo.Record, err error) {
 			mu.Lock()
 			defer mu.Unlock()
-			if failure = cmp.Or(failure, err); err == nil {
+			if err == nil {
 				written++
+			} else if failure == nil {
+				failure = w.limit.Explain("the record of letter "+r.letter.String(), r.Record, err)
 			}
 		})
 	}

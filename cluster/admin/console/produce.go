@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
@@ -86,8 +87,10 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record, flags []string) 
 
 // write sends a record with a client of its own, whose end also ends the attempts.
 func (s *session) write(ctx context.Context, c *change, r *kgo.Record, partitioner records.Partitioner) error {
-	options := append(slices.Clip(s.options), kgo.ProducerBatchMaxBytes(maxPlainBytes), kgo.RecordDeliveryTimeout(15*time.Second), kgo.RecordPartitioner(partitioner))
-	client, err := kgo.NewClient(options...)
+	limit := producing.FindLimit(ctx, s.kafka, r.Topic)
+	limit.LeaveToBroker()
+	options := append(producing.WatchResponses(s.kafka, limit.NoteResponse), limit.Option(), kgo.RecordDeliveryTimeout(15*time.Second), kgo.RecordPartitioner(partitioner))
+	client, err := kgo.NewClient(slices.Concat(s.options, options)...)
 	if err != nil {
 		return err
 	}
@@ -105,7 +108,7 @@ func (s *session) write(ctx context.Context, c *change, r *kgo.Record, partition
 	if err == nil {
 		c.Done, c.next = fmt.Sprintf("The record was written to partition %d, at offset %d.", r.Partition, r.Offset), recordURL("record", r.Topic, r.Partition, r.Offset)
 	}
-	return s.cluster.ExplainRefusedWrite(ctx, r.Topic, operate.WrapError("write to "+r.Topic, err))
+	return s.cluster.ExplainRefusedWrite(ctx, r.Topic, operate.WrapError("write to "+r.Topic, limit.Explain("the record", r, err)))
 }
 
 const keepsPartitionHint = "By default, a record keeps its partition in its own topic, and murmur2 hashes its key in another one."

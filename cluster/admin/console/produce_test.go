@@ -49,3 +49,19 @@ func TestFormsThatWriteHashKeysWithTheChosenPartitioner(t *testing.T) {
 	write("/change/resend?group=g", "--partitioner fnv1a", "Sent 1 record", "target", "t", "partitioner", "fnv1a")
 	u.see("/topics/t/record?partition=3&offset=0", "hello")
 }
+
+func TestATooLargeRecordIsRefusedWithItsSizeAndTheLimit(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, true, nil)
+	w.createTopic("t", 1, 1, "max.message.bytes=100")
+	w.addUser("producer", "write topic t")
+	// The console compresses records, so the value has no repetition.
+	form := values("value", "The quick brown fox jumps over a lazy dog, 0123456789")
+	write := func(u *user, texts ...string) {
+		t.Helper()
+		u.wantText(u.do("/apply", applyForm(u.do("/change/produce?topic=t", form), "")), http.StatusUnprocessableEntity, texts...)
+	}
+	const size, command = "a size of 53 B", "kraftgo config set topic t max.message.bytes=1MiB"
+	write(w.logIn("admin", w.password), size, "The limit is 100 B: max.message.bytes of topic t", command)
+	write(w.logIn("producer", userPassword), size, "this user may not read", "value of 100", command)
+}

@@ -18,6 +18,9 @@ import (
 // the key if there is one.
 const AnyPartition = -1
 
+// MaxLineBytes is the highest value of --max-line-bytes. No Kafka request may be larger.
+const MaxLineBytes = 100 << 20
+
 // Reader reads records from the lines of an input. A line ends with a line feed, which is not
 // part of the record. The last line needs no line feed.
 type Reader struct {
@@ -141,7 +144,7 @@ func (r *Reader) nextLine() ([]byte, error) {
 			r.line++
 		}
 		if errors.Is(err, bufio.ErrBufferFull) || len(line) > r.limit {
-			return nil, fmt.Errorf("line %d is longer than %d bytes (--max-line-bytes)", r.line, r.limit)
+			return nil, r.refuseLongLine(len(line), err)
 		}
 		if err != nil {
 			return nil, err
@@ -158,6 +161,21 @@ func (r *Reader) nextLine() ([]byte, error) {
 			return line, nil
 		}
 	}
+}
+
+// refuseLongLine returns the error for a line, whose first read has returned so many bytes and err. It
+// reads the rest of the line to name its length.
+func (r *Reader) refuseLongLine(length int, err error) error {
+	for errors.Is(err, bufio.ErrBufferFull) && length <= MaxLineBytes {
+		var more []byte
+		more, err = r.lines.ReadSlice('\n')
+		length += len(bytes.TrimSuffix(more, []byte("\n")))
+	}
+	next := fmt.Sprintf("it has %d. That is the command's own limit; raise it with --max-line-bytes %[1]d", length)
+	if length > MaxLineBytes {
+		next = fmt.Sprintf("it has more than %d, which is the most that the command can read", MaxLineBytes)
+	}
+	return fmt.Errorf("line %d is longer than %d bytes (--max-line-bytes): %s", r.line, r.limit, next)
 }
 
 // skipsBlankLines reports whether lines are JSON, and an empty one does not stand for a tombstone.

@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -134,8 +135,8 @@ func readLoad(c *cli.Context) (loadtest.Load, error) {
 	switch {
 	case l.Clients < 1 || l.Clients > 1000:
 		return l, fmt.Errorf("--clients %d: want 1 to 1000", l.Clients)
-	case l.Size < 8 || l.Size > maxLineBytes:
-		return l, fmt.Errorf("--size %d: want 8 to %d bytes", l.Size, maxLineBytes)
+	case l.Size < 8 || l.Size > records.MaxLineBytes:
+		return l, fmt.Errorf("--size %d: want 8 to %d bytes", l.Size, records.MaxLineBytes)
 	case (c.IsSet("rate") || c.Command.Name == "latency") && !(l.Rate > 0):
 		return l, fmt.Errorf("--rate %v: want more than 0", l.Rate)
 	case c.IsSet("records") && l.Records < 1:

@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -122,6 +123,7 @@ type copySink struct {
 	// committed next.
 	mustAwait bool
 	refusals  refusalWatcher
+	limit     *producing.Limit
 
 	ctx    context.Context // ends when nothing was acknowledged for copyTimeout
 	cancel func()
@@ -171,14 +173,13 @@ func newCopySink(ctx context.Context, c *cli.Context, from *connection.Session, 
 		return nil, err
 	}
 	out := &copySink{topic: topic, keepsPartition: count == len(described[0].Partitions), partitioner: partitioner}
+	out.limit = producing.FindLimit(to.Ctx, to.Client, topic)
 	options := []kgo.Opt{
 		kgo.RecordPartitioner(partitioner), kgo.UnknownTopicRetries(unknownTopicRetries),
 		kgo.ProducerBatchCompression(kgo.Lz4Compression(), kgo.NoCompression()), kgo.WithHooks(&outageReporter{c: c}),
-		out.refusals.option(to.Client),
+		out.limit.Option(),
 	}
-	if limit := batchLimit(to, topic); limit > 0 {
-		options = append(options, kgo.ProducerBatchMaxBytes(limit))
-	}
+	options = append(options, producing.WatchResponses(to.Client, out.refusals.noteResponse, out.limit.NoteResponse)...)
 	out.ctx, out.cancel = context.WithCancel(context.Background())
 	out.mu.stallTimer = time.AfterFunc(copyTimeout, func() {
 		out.fail(exit.Refuse("copy to %s: nothing was acknowledged for %s", topic, copyTimeout))
@@ -253,8 +254,9 @@ func (s *copySink) add(r *kgo.Record) {
 	s.client.Produce(s.ctx, record, func(_ *kgo.Record, err error) {
 		s.countUnderWay(-1)
 		if err != nil {
-			s.refusals.noteFailure(record, err, "offset %d in partition %d of the source", offset, partition)
-			s.fail(exit.Refuse("copy to %s: %w", s.topic, err))
+			place := fmt.Sprintf("offset %d in partition %d of the source", offset, partition)
+			s.refusals.noteFailure(record, err, "%s", place)
+			s.fail(exit.Refuse("copy to %s: %w", s.topic, s.limit.Explain("the record at "+place, record, err)))
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -107,6 +108,7 @@ type produceRun struct {
 	topic    string
 	reader   *input
 	client   *kgo.Client
+	limit    *producing.Limit
 	progress *progressFile // nil: none
 	skip     int64         // records at the start of the input that were acknowledged before this run
 	rate     float64       // records a second; 0: no limit
@@ -219,12 +221,11 @@ func (p *produceRun) connect(c *cli.Context, options []kgo.Opt) error {
 		return exit.Refuse("topic %s has no partition %d: it has %d", topic, partition, len(detail.Partitions))
 	}
 	options = append(options, kgo.DefaultProduceTopicAlways(), kgo.DefaultProduceTopic(topic))
-	if limit := batchLimit(s, topic); limit > 0 {
-		options = append(options, kgo.ProducerBatchMaxBytes(limit))
-	}
+	p.limit = producing.FindLimit(s.Ctx, s.Client, topic)
 	if p.acks != "0" { // without acknowledgements there are no responses
-		options = append(options, p.refusals.option(s.Client))
+		options = append(options, producing.WatchResponses(s.Client, p.refusals.noteResponse, p.limit.NoteResponse)...)
 	}
+	options = append(options, p.limit.Option())
 	if p.reader.Encoder, err = newRecordEncoder(c, s, topic); err != nil {
 		return err
 	}
@@ -442,7 +443,7 @@ func (p *produceRun) send(ctx context.Context, record *kgo.Record, number int64)
 		p.completed.Add(1)
 		if err != nil {
 			p.refusals.noteFailure(record, err, "line %d of the input", line)
-			p.failOnce.Do(func() { p.failure <- err })
+			p.failOnce.Do(func() { p.failure <- p.limit.Explain(fmt.Sprintf("the record in line %d", line), record, err) })
 			return
 		}
 		p.bytes.Add(size)

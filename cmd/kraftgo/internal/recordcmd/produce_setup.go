@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,20 +15,16 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
-	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
-
-// maxLineBytes is the highest value of --max-line-bytes. No Kafka request may be larger.
-const maxLineBytes = 100 << 20
 
 // newInput opens the input of 'kraftgo produce', and returns a reader with the options that the
 // flags say. The caller calls closeInput when it has read the input.
 func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 	limit := c.Int("max-line-bytes")
-	if limit < 1 || limit > maxLineBytes {
-		return nil, nil, fmt.Errorf("--max-line-bytes %d: want 1 to %d", limit, maxLineBytes)
+	if limit < 1 || limit > records.MaxLineBytes {
+		return nil, nil, fmt.Errorf("--max-line-bytes %d: want 1 to %d", limit, records.MaxLineBytes)
 	}
 	syntax := c.String("input")
 	if err := checkInputFlags(c, syntax); err != nil {
@@ -158,17 +153,6 @@ func produceOptions(c *cli.Context, reader *input) ([]kgo.Opt, error) {
 		out = append(out, kgo.RecordPartitioner(partitioner))
 	}
 	return out, nil
-}
-
-// batchLimit returns the maximum size of a batch in a topic, or 0 if the broker does not report it.
-// The client needs this limit, since its own default is lower than Kafka's. With its default, the
-// client would refuse records that the broker accepts.
-func batchLimit(s *connection.Session, topic string) int32 {
-	n, err := strconv.ParseInt(s.Cluster.TopicSetting(s.Ctx, topic, "max.message.bytes"), 10, 64)
-	if err != nil {
-		return 0
-	}
-	return int32(min(max(n, 1<<10), maxLineBytes-1<<20))
 }
 
 // progressLine shows at a terminal how far a run is. It prints one line, and overwrites that line
