@@ -197,7 +197,15 @@ func readForm(w http.ResponseWriter, r *http.Request) bool {
 	}
 	err := r.ParseForm()
 	if tooLarge := new(http.MaxBytesError); errors.As(err, &tooLarge) {
-		refuse(w, http.StatusRequestEntityTooLarge, "The form is too large", fmt.Sprintf("It may have %d KiB. Go back and shorten it, or use the kraftgo command.", tooLarge.Limit>>10))
+		size, command := "", "the kraftgo command"
+		if r.ContentLength > 0 {
+			size = fmt.Sprintf(", and has %d KiB as the browser encodes it", r.ContentLength>>10+1)
+		}
+		if r.URL.Path == "/change/produce" {
+			command = "'kraftgo produce " + escape.Argument(r.URL.Query().Get("topic")) + " --input whole', which sends its standard input as one record"
+		}
+		refuse(w, http.StatusRequestEntityTooLarge, "The form is too large",
+			fmt.Sprintf("It may have %d KiB%s. That is the console's own limit. Go back and shorten it, or use %s.", tooLarge.Limit>>10, size, command))
 	} else if err != nil {
 		refuse(w, http.StatusBadRequest, "The form is damaged", err.Error())
 	}

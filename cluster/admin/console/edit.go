@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/formats"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // This file has the form for a record that is new or edited, and its plan.
@@ -128,7 +129,8 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 		r.Partition = partitions[0]
 	}
 	if recordBytes(r) > maxRecordFormBytes { // the plan keeps the record
-		return nil, errors.New("the record would have more than 1 MiB; leave out its large headers, or use 'kraftgo produce'")
+		return nil, fmt.Errorf("the record would have more than 1 MiB, the console's own limit: about %s. Leave out its large headers, or use 'kraftgo produce %s --input whole', which sends its standard input as one record",
+			formatBytes(float64(recordBytes(r))), escape.Argument(r.Topic))
 	}
 	c, err := v.writeChange(ctx, r, flags)
 	if err != nil {

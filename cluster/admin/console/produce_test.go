@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -64,4 +65,8 @@ func TestATooLargeRecordIsRefusedWithItsSizeAndTheLimit(t *testing.T) {
 	const size, command = "a size of 53 B", "kraftgo config set topic t max.message.bytes=1MiB"
 	write(w.logIn("admin", w.password), size, "The limit is 100 B: max.message.bytes of topic t", command)
 	write(w.logIn("producer", userPassword), size, "this user may not read", "value of 100", command)
+
+	u := w.logIn("admin", w.password)
+	u.wantText(u.do("/change/produce?topic=t", values("value", strings.Repeat("x", 1<<20))), http.StatusRequestEntityTooLarge,
+		"has 1025 KiB", "the console's own limit", "kraftgo produce t --input whole")
 }

@@ -31,6 +31,7 @@ type Reader struct {
 
 	csv       *csvRows           // reads the lines instead; nil: the input is no CSV
 	JSON      bool               // lines are JSON objects; false: they are raw
+	Whole     bool               // all of the input is a single raw line, with its line feeds and any other bytes
 	CRLF      bool               // a CR at the end of a raw line is not part of the record
 	notedCR   bool               // the note about lines that end with CR LF was printed
 	Separator []byte             // between key and value of a raw line; empty: the line is the value alone
@@ -133,6 +134,9 @@ func (r *Reader) nextAsWritten() (*kgo.Record, error) {
 // nextLine returns the next line, without its line feed. It skips blank lines of JSON input. The
 // line is valid until the next call.
 func (r *Reader) nextLine() ([]byte, error) {
+	if r.Whole {
+		return r.readWhole()
+	}
 	for {
 		line, err := r.lines.ReadSlice('\n')
 		if err == nil {

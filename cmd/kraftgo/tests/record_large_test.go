@@ -1,9 +1,11 @@
 package tests
 
 import (
+	"math/rand/v2"
 	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -52,6 +54,34 @@ func TestAUserWhoMayNotReadTheLimitLearnsWhoseItIs(t *testing.T) {
 	sh.Ends(t, 2, strings.Repeat("x", 3000), "produce small"+asAnn, "3000 B", "max.message.bytes of topic small, which this user may not read", "value of 2000")
 	line := strings.Repeat("x", 1<<20)
 	sh.Ends(t, 2, line, "produce large"+asAnn, "The command's own limit is 1000012 B", "'kraftgo acl grant USER describe-configs topic large'")
+	sh.Ends(t, 0, line, "produce large --input whole"+asAnn)
 	sh.Must(t, "", "acl", "grant", "ann", "describe-configs", "topic", "large")
 	sh.Ends(t, 0, line, "produce large"+asAnn)
+}
+
+func TestAWholeFileComesBackByteForByte(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	q := sh.StartQueue(t)
+	noise := make([]byte, 20_000_000)
+	rand.NewChaCha8([32]byte{}).Read(noise) //nolint:errcheck // it never fails
+	// The readers of lines would remove the byte-order mark and the last line feed.
+	content := "\ufeff" + string(noise) + "\r\n"
+	produce := "produce TOPIC --input whole --key k --file " + commandtest.WriteFile(t, content)
+	q.Want(produce, 2, "the record has a size of 20000006 B", "max.message.bytes=20MiB")
+	q.Must("config set topic TOPIC max.message.bytes=20MiB")
+	wait.Until(t, "the broker takes the record", func() bool {
+		_, _, code := sh.Run("", q.Words(produce)...)
+		return code == 0
+	})
+	if got := q.Must("consume TOPIC --from start --until end --format %k=%v"); got != "k="+content {
+		t.Errorf("got %d other bytes, want the key and the %d of the file", len(got), len(content))
+	}
+
+	sh.Ends(t, 0, "", q.Named("produce TOPIC --input whole"), "1 record read, 1 acknowledged")
+	q.Want("consume TOPIC --last 1 --until end --format json", 0, `"value":""`)
+	q.Want("produce TOPIC --input whole --key-separator :", 1, "--key-separator is for --input raw")
+	// The limit applies after compression.
+	q.Must("topic create TOPIC-small --config max.message.bytes=2000")
+	sh.Ends(t, 0, strings.Repeat("x", 50_000), q.Named("produce TOPIC-small --input whole --compression zstd"))
 }

@@ -31,6 +31,7 @@ const produceHelp = `Example:
   kraftgo produce orders < events.jsonl
   echo 'k1:hello' | kraftgo produce orders --key-separator :
   echo 'k1:-' | kraftgo produce customers --key-separator : --null-value - --partitioner crc32
+  kraftgo produce images --input whole --key logo --file logo.png
   kraftgo produce logs --file app.log --progress-file app.progress
   kraftgo consume orders --from start --until end --format json | kraftgo produce copy --input json
   kraftgo produce orders --input csv --key-column id --json-column amount < orders.csv
@@ -41,6 +42,9 @@ key, value (a string, null, or other JSON, which is sent as its text), keyBase64
 are not text), headers ([{"key":"k","value":"v"}]), partition and timestamp (ms or RFC 3339). With --input csv, the
 first row names the columns, and each further row becomes a JSON object with these fields. Empty rows are left out. If
 the names have blanks after all separators, blanks around fields are left out too. A first column without a name is column1.
+
+With --input whole, all of the input is the value of one record, byte for byte. It must fit into the topic's max.message.bytes,
+after --compression. 'kraftgo consume --format %v' writes the same bytes.
 
 A key chooses the partition by its murmur2 hash, unless --partition or a JSON line names one. If an application with another hash
 writes the same keys, give --partitioner HASH. Otherwise records are out of order, and tombstones do not delete their keys.
@@ -77,7 +81,7 @@ func ProduceCommand() *cli.Command {
 		UsageText: "kraftgo produce TOPIC [flags] < FILE", Description: produceHelp,
 		Flags: connection.Flags(encodeFlags(
 			&cli.StringFlag{Name: "file", Usage: "read `FILE` instead of the standard input"},
-			&cli.StringFlag{Name: "input", Value: "raw", Usage: "the input `FORMAT`: raw, json or csv"},
+			&cli.StringFlag{Name: "input", Value: "raw", Usage: "the input `FORMAT`: raw, json, csv, or whole for all of it as one record"},
 			&cli.StringFlag{Name: "separator", Usage: "the `CHARACTER` between the fields of CSV, or tab", DefaultText: "comma, semicolon, tab or |, as the first rows show"},
 			&cli.StringFlag{Name: "key-column", Usage: "the column `NAME` of CSV has the keys"},
 			cmdline.RepeatedFlag("json-column", "the column `NAME` of CSV has JSON, such as numbers, and not text"),
@@ -222,6 +226,9 @@ func (p *produceRun) connect(c *cli.Context, options []kgo.Opt) error {
 	}
 	options = append(options, kgo.DefaultProduceTopicAlways(), kgo.DefaultProduceTopic(topic))
 	p.limit = producing.FindLimit(s.Ctx, s.Client, topic)
+	if p.reader.Whole && p.acks != "0" { // with acks=0, the broker's refusal would go unnoticed
+		p.limit.LeaveToBroker()
+	}
 	if p.acks != "0" { // without acknowledgements there are no responses
 		options = append(options, producing.WatchResponses(s.Client, p.refusals.noteResponse, p.limit.NoteResponse)...)
 	}
@@ -443,7 +450,7 @@ func (p *produceRun) send(ctx context.Context, record *kgo.Record, number int64)
 		p.completed.Add(1)
 		if err != nil {
 			p.refusals.noteFailure(record, err, "line %d of the input", line)
-			p.failOnce.Do(func() { p.failure <- p.limit.Explain(fmt.Sprintf("the record in line %d", line), record, err) })
+			p.failOnce.Do(func() { p.failure <- p.limit.Explain(p.reader.nameRecord(line), record, err) })
 			return
 		}
 		p.bytes.Add(size)

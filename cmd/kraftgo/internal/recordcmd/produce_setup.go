@@ -49,11 +49,12 @@ func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 		in, closeInput = f, func() { f.Close() } //nolint:errcheck // it was only read
 	}
 	text, isEncoded := in, encodedValue.isWanted(c)
-	if syntax == "json" || syntax == "raw" && isEncoded {
+	if syntax == "json" || syntax != "csv" && isEncoded {
 		text = records.NewTextReader(in)
 	}
 	r = &input{records.NewReader(text, limit), isFile(in)}
 	r.Note = func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", text) }
+	r.Whole = syntax == "whole"
 	r.CRLF = c.Bool("crlf") || isEncoded
 	r.JSON, r.Separator = syntax == "json", []byte(c.String("key-separator"))
 	if c.IsSet("null-value") {
@@ -83,6 +84,14 @@ type input struct {
 	isFile bool // the input is a regular file, and not a pipe or a terminal
 }
 
+// nameRecord returns the words for the record in a line.
+func (r *input) nameRecord(line int64) string {
+	if r.Whole {
+		return "the record"
+	}
+	return fmt.Sprintf("the record in line %d", line)
+}
+
 // setCSV makes the reader read CSV, as the flags say.
 func (r *input) setCSV(c *cli.Context) (err error) {
 	o := records.CSVOptions{KeyColumn: c.String("key-column"), JSONColumns: cmdline.RepeatedValues(c, "json-column")}
@@ -96,13 +105,13 @@ func (r *input) setCSV(c *cli.Context) (err error) {
 
 // inputsOfFlags has the flags that are allowed only with some values of --input, each with a list
 // of these values.
-var inputsOfFlags = map[string]string{"key-separator": "raw", "null-value": "raw csv", "crlf": "raw", "separator": "csv", "key-column": "csv", "json-column": "csv"}
+var inputsOfFlags = map[string]string{"key-separator": "raw", "null-value": "raw csv", "crlf": "raw", "separator": "csv", "key-column": "csv", "json-column": "csv", "max-line-bytes": "raw json csv"}
 
 // checkInputFlags returns an error if --input has another value than those in its help, or if a
 // flag does not go with it.
 func checkInputFlags(c *cli.Context, input string) error {
-	if input != "raw" && input != "json" && input != "csv" {
-		return fmt.Errorf("--input %s: want raw, json or csv", input)
+	if input != "raw" && input != "json" && input != "csv" && input != "whole" {
+		return fmt.Errorf("--input %s: want raw, json, csv or whole", input)
 	}
 	for _, name := range slices.Sorted(maps.Keys(inputsOfFlags)) {
 		if inputs := strings.Fields(inputsOfFlags[name]); c.IsSet(name) && !slices.Contains(inputs, input) {

@@ -70,7 +70,7 @@ func completeCommand() *cli.Command {
 
 // flagValues has the values that completion offers for flags with few possible values.
 var flagValues = map[string][]string{
-	"acks": {"all", "1", "0"}, "compression": {"none", "gzip", "snappy", "lz4", "zstd"}, "input": {"raw", "json", "csv"}, "until": {"end"},
+	"acks": {"all", "1", "0"}, "compression": {"none", "gzip", "snappy", "lz4", "zstd"}, "input": {"raw", "json", "csv", "whole"}, "until": {"end"},
 	"from": {"start", "end", "offset:"}, "to": {"start", "end", "offset:"}, "isolation": {"read_committed", "read_uncommitted"},
 	"state":       strings.Fields(strings.ToLower(recordcmd.JoinTransactionStates(" "))),
 	"partitioner": slices.Sorted(maps.Keys(records.Partitioners)),
