@@ -55,6 +55,15 @@ var settingSources = map[kmsg.ConfigSource]string{
 // Settings returns the effective settings of a resource, sorted by name. If names are given, it
 // returns only these, and it is an error if there is no such setting.
 func (c *Client) Settings(ctx context.Context, r Resource, names ...string) ([]Setting, error) {
+	out, err := c.reportedSettings(ctx, r, names)
+	if err != nil {
+		return nil, err
+	}
+	return c.requireSettings(ctx, r, out, names)
+}
+
+// reportedSettings returns what a broker reports, sorted by name.
+func (c *Client) reportedSettings(ctx context.Context, r Resource, names []string) ([]Setting, error) {
 	doing := "describe the settings of " + r.String()
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	resource := kmsg.NewDescribeConfigsRequestResource()
@@ -89,12 +98,21 @@ func (c *Client) Settings(ctx context.Context, r Resource, names ...string) ([]S
 		out = append(out, Setting{Name: s.Name, Value: s.Value, Source: cmp.Or(settingSources[s.Source], "unknown"), Secret: s.IsSensitive, IsReadOnly: s.ReadOnly})
 	}
 	slices.SortFunc(out, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+// requireSettings returns list, or an error if it lacks one of the names.
+func (c *Client) requireSettings(ctx context.Context, r Resource, list []Setting, names []string) ([]Setting, error) {
 	for _, name := range names {
-		if !slices.ContainsFunc(out, func(s Setting) bool { return s.Name == name }) {
+		if !hasSetting(list, name) {
 			return nil, refuseMissingSetting(r, name)
 		}
 	}
-	return out, nil
+	return list, nil
+}
+
+func hasSetting(list []Setting, name string) bool {
+	return slices.ContainsFunc(list, func(s Setting) bool { return s.Name == name })
 }
 
 // SettingChange is a new value of a setting.
@@ -108,7 +126,7 @@ type SettingChange struct {
 // CheckSettingNames returns nil if the names cannot be found out, for example because the client is
 // not allowed to read the settings.
 func (c *Client) CheckSettingNames(ctx context.Context, r Resource, names ...string) error {
-	known, err := c.Settings(ctx, r)
+	known, err := c.AllSettings(ctx, r)
 	if err == nil && r.Type == kmsg.ConfigResourceTypeBroker && r.Name == "" { // known has only the settings that are set for all brokers
 		var s Survey
 		if s, err = c.listBrokers(ctx); err == nil {
@@ -124,12 +142,8 @@ func (c *Client) CheckSettingNames(ctx context.Context, r Resource, names ...str
 	if err != nil {
 		return nil
 	}
-	for _, name := range names {
-		if !slices.ContainsFunc(known, func(s Setting) bool { return s.Name == name }) {
-			return refuseMissingSetting(r, name)
-		}
-	}
-	return nil
+	_, err = c.requireSettings(ctx, r, known, names)
+	return err
 }
 
 // refuseMissingSetting returns the Error for a setting that a resource does not have.

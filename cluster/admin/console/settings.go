@@ -27,7 +27,7 @@ func groupResource(name string) operate.Resource {
 
 // settingsOf lists the settings of a resource. The parameter changeOf returns the URL that changes one; it may be nil.
 func (v *visit) settingsOf(ctx context.Context, r operate.Resource, changeOf func(setting string) string) (*content, error) {
-	settings, err := v.cluster.Settings(ctx, r)
+	settings, err := v.cluster.AllSettings(ctx, r)
 	t := newTable("", "Setting", "Value", "", "Source", "")
 	rank := func(s operate.Setting) int {
 		return -slices.Index([]string{"file", "brokers", "broker", "topic", "group"}, s.Source)
@@ -62,7 +62,7 @@ func (v *visit) changedSetting(ctx context.Context) (r operate.Resource, s opera
 			return r, s, err
 		}
 	}
-	found, err := v.cluster.Settings(ctx, r, v.param("setting"))
+	found, err := v.cluster.AllSettings(ctx, r, v.param("setting"))
 	if err != nil {
 		return r, s, err
 	} else if found[0].Secret {

@@ -122,7 +122,7 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 	if err = cmp.Or(err, shownErr); err != nil {
 		return nil, err
 	}
-	settings, err := v.cluster.Settings(ctx, topicResource(name))
+	settings, err := v.cluster.AllSettings(ctx, topicResource(name))
 	if err != nil {
 		return nil, err
 	}

@@ -45,3 +45,10 @@ func TestAReviewHasTheRuleOfTheTopicPolicy(t *testing.T) {
 	review("alter-topic?topic=t", "the rule backup.enable=true", "settings", "backup.enable=false")
 	review("delete-topic?topic=t", "protected has t")
 }
+
+func TestATopicShowsOwnSettingsWhileTheyAreUnset(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 1, 1)
+	u.want("/topics/t", "replication.bucket.enable false", "schema.validation.value")
+}

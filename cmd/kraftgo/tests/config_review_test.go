@@ -32,3 +32,21 @@ func TestDoubtfulSettingsAreAcceptedWithAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnSettingsAreShownWhileTheyAreUnset(t *testing.T) {
+	t.Parallel()
+	q := commandtest.NewShell(t).StartQueue(t)
+	for line, own := range map[string]string{"config get topic TOPIC --all": "replication.bucket.enable", "config get group GROUP --all": "kraftgo.share.ordering"} {
+		if got := q.Must(line); strings.Contains(got, own) != q.IsKraftgo {
+			t.Errorf("%s: want %s in kraftgo, and only there; got\n%s", line, own, got)
+		}
+	}
+	if !q.IsKraftgo {
+		return
+	}
+	q.Want("config get topic TOPIC backup.enable", 0, "true", "default")
+	q.Must("config unset topic TOPIC backup.enable")
+	if got := q.Must("config get topic TOPIC"); strings.Contains(got, "backup.enable") {
+		t.Errorf("want no defaults without --all; got\n%s", got)
+	}
+}

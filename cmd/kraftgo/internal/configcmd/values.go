@@ -79,7 +79,7 @@ func configGet(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		settings, err := s.Cluster.Settings(s.Ctx, r, names...)
+		settings, err := s.Cluster.AllSettings(s.Ctx, r, names...)
 		if err != nil {
 			return err
 		}
