@@ -105,7 +105,7 @@ func (c *Client) reportedSettings(ctx context.Context, r Resource, names []strin
 func (c *Client) requireSettings(ctx context.Context, r Resource, list []Setting, names []string) ([]Setting, error) {
 	for _, name := range names {
 		if !hasSetting(list, name) {
-			return nil, refuseMissingSetting(r, name)
+			return nil, c.refuseMissingSetting(ctx, r, name)
 		}
 	}
 	return list, nil
@@ -147,8 +147,19 @@ func (c *Client) CheckSettingNames(ctx context.Context, r Resource, names ...str
 }
 
 // refuseMissingSetting returns the Error for a setting that a resource does not have.
-func refuseMissingSetting(r Resource, name string) error {
-	return refuse("there is no setting %s of %s; 'kraftgo config reference' lists them all", name, r)
+func (c *Client) refuseMissingSetting(ctx context.Context, r Resource, name string) error {
+	scope := settingScopes[r.Type]
+	nearest := config.Lookup(scope, config.Nearest(scope, name))
+	if nearest != nil && nearest.Origin != config.Kafka {
+		if level, _ := c.finalizedLevel(ctx); level == 0 { // Apache Kafka, or not known
+			nearest = nil
+		}
+	}
+	// The table also has settings that this cluster lacks, or does not report.
+	if nearest == nil || nearest.Name == name {
+		return refuse("there is no setting %s of %s; 'kraftgo config reference' lists them all", name, r)
+	}
+	return refuse("there is no setting %s of %s; did you mean %s%s? 'kraftgo config reference' lists them all", name, r, nearest.Name, config.UnitClause(name, nearest.Name))
 }
 
 // ChangeSettings changes settings of a resource. The broker makes either all of the changes or

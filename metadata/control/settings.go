@@ -248,8 +248,8 @@ func refuseUnknownName(r metadata.Resource, name string) *Refusal {
 		if r.Type == metadata.ResourceGroup && config.Lookup(config.Group, "kraftgo."+name) != nil {
 			return refuse(wire.ErrInvalidConfig, "Unknown group config name: %s (did you mean kraftgo.%s?)", name, name)
 		}
-		if near := config.Nearest(config.Broker, name); r.Type == metadata.ResourceBroker && near != "" {
-			return refuse(wire.ErrInvalidConfig, "Unknown broker config name: %s (did you mean %s%s?)", name, near, config.UnitClause(name, near))
+		if near := config.Nearest(scopeOf(r.Type), name); near != "" {
+			return refuse(wire.ErrInvalidConfig, "Unknown %s config name: %s (did you mean %s%s?)", scopeOf(r.Type), name, near, config.UnitClause(name, near))
 		}
 		return refuse(wire.ErrInvalidConfig, "Unknown %s config name: %s", scopeOf(r.Type), name)
 	}

@@ -50,3 +50,12 @@ func TestOwnSettingsAreShownWhileTheyAreUnset(t *testing.T) {
 		t.Errorf("want no defaults without --all; got\n%s", got)
 	}
 }
+
+func TestAMisspeltSettingGetsASuggestion(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	for _, line := range []string{"set group g kraftgo.share.order=key", "get group g kraftgo.share.order", "unset group g kraftgo.share.order"} {
+		sh.Ends(t, 2, "", "config "+line, "did you mean kraftgo.share.ordering?")
+	}
+}
