@@ -59,3 +59,15 @@ func TestAMisspeltSettingGetsASuggestion(t *testing.T) {
 		sh.Ends(t, 2, "", "config "+line, "did you mean kraftgo.share.ordering?")
 	}
 }
+
+func TestSettingsOfAMissingGroupAreAcceptedWithANote(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Must(t, "", "topic", "create", "t")
+	sh.Ends(t, 0, "", "group reset billing --topic t --to start --yes")
+	sh.Ends(t, 0, "", "config set group biling consumer.session.timeout.ms=50000", "group biling does not exist yet", "did you mean billing?")
+	if _, notes, code := sh.Run("", "config", "set", "group", "billing", "consumer.session.timeout.ms=50000"); code != 0 || notes != "" {
+		t.Errorf("for a group that exists: got exit %d and %q, want 0 and no note", code, notes)
+	}
+}

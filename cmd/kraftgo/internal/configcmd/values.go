@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 const resourceSyntax = "topic NAME, group NAME, broker ID, or brokers (all of them)"
@@ -157,6 +158,9 @@ func changeSettings(c *cli.Context, r operate.Resource, changes []operate.Settin
 			return err
 		}
 		fmt.Fprintf(c.App.Writer, "changed the settings of %s\n", r)
+		if r.Type == kmsg.ConfigResourceTypeGroupConfig && len(unset) == 0 {
+			noteMissingGroup(c, s, r.Name)
+		}
 		for _, change := range changes {
 			if change.Name == "errors.deadletterqueue.topic.name" && change.Value != nil && *change.Value != "" {
 				if problem := s.Cluster.DeadLetterTopicProblem(s.Ctx, *change.Value); problem != "" {
@@ -166,6 +170,20 @@ func changeSettings(c *cli.Context, r operate.Resource, changes []operate.Settin
 		}
 		return nil
 	})
+}
+
+// noteMissingGroup says that a group with new settings does not exist. That is how a new group is
+// prepared, but the name may also be misspelt.
+func noteMissingGroup(c *cli.Context, s *connection.Session, group string) {
+	exists, nearest, err := s.Cluster.GroupExists(s.Ctx, group)
+	if exists || err != nil { // the change does not need the list of groups
+		return
+	}
+	suggestion := ""
+	if nearest != "" {
+		suggestion = "; did you mean " + escape.Name(nearest) + "?"
+	}
+	output.PrintNote(c, "note: group %s does not exist yet, and gets these settings when it does%s", escape.Name(group), suggestion)
 }
 
 // settingDifference is a setting that two resources have with different values.
