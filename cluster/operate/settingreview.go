@@ -51,9 +51,44 @@ func (c *Client) SettingWarnings(ctx context.Context, kind kmsg.ConfigResourceTy
 		if why := k.WhyNoEffect(*change.Value); why != "" && isKraftgo() {
 			warnings = append(warnings, k.Name+" is not honored: "+why)
 		}
+		if k.Name == config.ReplicationBucketEnable && k.Canonical(*change.Value) == "true" && isKraftgo() {
+			warnings = append(warnings, c.bucketReplicationWarnings(ctx)...)
+		}
 		if doubt := doubtUnit(k, *change.Value); doubt != "" {
 			warnings = append(warnings, doubt)
 		}
+	}
+	return warnings
+}
+
+// bucketReplicationWarnings returns what the brokers lack for replication through a bucket.
+func (c *Client) bucketReplicationWarnings(ctx context.Context) (warnings []string) {
+	const noEffect = config.ReplicationBucketEnable + "=true has no effect "
+	s, err := c.listBrokers(ctx)
+	if err != nil {
+		return nil
+	}
+	racks := map[string]bool{}
+	var withoutBucket []int32
+	for _, b := range s.Brokers {
+		if b.Rack != "" {
+			racks[b.Rack] = true
+		}
+		if !b.isAlive() {
+			continue
+		}
+		// An error is no reason to warn: the owner of a topic need not be allowed to describe brokers.
+		url, err := c.Settings(ctx, Resource{Type: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(b.ID))}, config.ReplicationBucketURL)
+		if err == nil && (url[0].Value == nil || *url[0].Value == "") {
+			withoutBucket = append(withoutBucket, b.ID)
+		}
+	}
+	if n := len(withoutBucket); n > 0 {
+		warnings = append(warnings, fmt.Sprintf("%son %s %s, which %s no bucket; start every node with --set %s=URL",
+			noEffect, plural.Pick(n, "broker", "brokers"), FormatIDs(withoutBucket), plural.Pick(n, "has", "have"), config.ReplicationBucketURL))
+	}
+	if len(racks) < 2 {
+		warnings = append(warnings, noEffect+"until the brokers are in at least two racks; start each node with --rack ZONE")
 	}
 	return warnings
 }

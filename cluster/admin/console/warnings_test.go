@@ -22,6 +22,8 @@ func TestAReviewHasTheWarningsOfTheCommands(t *testing.T) {
 	review("set-quota", "no wildcards", "user", "app-*", "fetch", "1MB")
 	review("create-topic", "only 7 milliseconds", "name", "new", "settings", "retention.ms=7")
 	review("alter-topic?topic=t", "preallocate is not honored", "settings", "preallocate=true")
+	review("create-topic", "has no bucket", "name", "new", "settings", "replication.bucket.enable=true")
+	review("alter-topic?topic=t", "at least two racks", "settings", "replication.bucket.enable=true")
 	review("alter-topic?topic=t", "To confirm, type t", "settings", "min.compaction.lag.ms=0")
 	review("alter-broker?broker=1&setting=log.retention.ms", "only 7 milliseconds", "value", "7")
 }

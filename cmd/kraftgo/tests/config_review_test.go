@@ -24,6 +24,11 @@ func TestDoubtfulSettingsAreAcceptedWithAWarning(t *testing.T) {
 		{"topic alter t --config retention.ms=1h", ""},
 		{"config set brokers log.retention.ms=1d", "from 604800000 to 86400000 can delete records"},
 		{"config set broker 1 log.retention.ms=168", "only 168 milliseconds"},
+		{"topic create w --config replication.bucket.enable=true", "no effect on broker 1, which has no bucket"},
+		{"topic alter t --config replication.bucket.enable=TRUE", "at least two racks"},
+		{"config set topic u replication.bucket.enable=true", "has no bucket"},
+		{"config set topic u replication.bucket.enable=false", ""},
+		{"apply " + commandtest.WriteFile(t, "topics: [{name: x, settings: {replication.bucket.enable: true}}]"), "has no bucket"},
 		{"apply " + commandtest.WriteFile(t, "topics: [{name: v, settings: {retention.ms: 7}}]"), ":1: retention.ms=7 is only"},
 	} {
 		_, notes, code := sh.Run("", strings.Fields(c[0])...)
@@ -69,5 +74,17 @@ func TestSettingsOfAMissingGroupAreAcceptedWithANote(t *testing.T) {
 	sh.Ends(t, 0, "", "config set group biling consumer.session.timeout.ms=50000", "group biling does not exist yet", "did you mean billing?")
 	if _, notes, code := sh.Run("", "config", "set", "group", "billing", "consumer.session.timeout.ms=50000"); code != 0 || notes != "" {
 		t.Errorf("for a group that exists: got exit %d and %q, want 0 and no note", code, notes)
+	}
+}
+
+func TestBrokersWithABucketAndRacksCauseNoWarning(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	bucket := t.TempDir()
+	first := sh.StartBroker(t, map[string]string{"broker.rack": "a", "cluster.replication.bucket.url": bucket})
+	first.Join(map[string]string{"broker.rack": "b", "cluster.replication.bucket.url": bucket})
+	sh.WaitForAgreement(t)
+	if _, notes, code := sh.Run("", "topic", "create", "t", "--config", "replication.bucket.enable=true"); code != 0 || strings.Contains(notes, "no effect") {
+		t.Errorf("got exit %d and %q, want 0 and no warning", code, notes)
 	}
 }
