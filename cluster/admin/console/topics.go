@@ -118,7 +118,7 @@ func topicsPage(v *visit) {
 			if err != nil {
 				return nil, err
 			}
-			t := newTable("There are no topics that you may see.", "Topic", "State", "#Partitions", "#Replicas", "#Records", "#Size", "#Records/s", "")
+			t := newTable("There are no topics that you may see.", "Topic", "State", "#Partitions", "#Replicas", "#Records", "#Size", "#Records/s", "", "")
 			topics := f.Topics.Sorted()
 			replicas := v.cluster.ReplicaCounts(ctx, topics...)
 			for _, topic := range topics {
@@ -128,10 +128,18 @@ func topicsPage(v *visit) {
 				var state replicaState
 				state.add(topic)
 				records, bytes, rate := f.sum(topic.Partitions.Sorted()...)
-				t.add(cell{Text: topic.Topic}, state.badge(), count(len(topic.Partitions)), count(replicas[topic.Topic]), records, bytes, rate, cell{})
+				t.add(cell{Text: topic.Topic}, state.badge(), count(len(topic.Partitions)), count(replicas[topic.Topic]), records, bytes, rate, cell{}, cell{})
 			}
-			t.complete = func(_ context.Context, rows [][]cell) {
+			t.complete = func(ctx context.Context, rows [][]cell) {
+				var names []string
 				for _, row := range rows {
+					names = append(names, row[0].Text)
+				}
+				protected := v.protectedTopics(ctx, names...)
+				for _, row := range rows {
+					if protected[row[0].Text] != nil {
+						row[len(row)-2] = badge("protected", "note")
+					}
 					row[0].URL = topicURL(row[0].Text)
 					row[len(row)-1] = links(link{Text: "Records", URL: row[0].URL + "/records"})
 				}
@@ -195,11 +203,25 @@ func (v *visit) topicSummary(ctx context.Context, f *topicFigures, name string) 
 	if mirror, _ := v.cluster.MirrorOf(ctx, name); mirror != "" { // "" after an error
 		c.Facts = append(c.Facts, fact{Label: "Mirror", Value: mirror, Hint: "keeps this topic as a read-only copy", URL: mirrorURL(mirror)})
 	}
+	if v.protectedTopics(ctx, name)[name] != nil {
+		c.Facts = append(c.Facts, fact{Label: "Topic policy", Value: "protected", Hint: "it cannot be deleted"})
+	}
 	var err error
 	if c.Problems, err = v.cluster.TopicProblems(ctx, name); err != nil && !lacksRight(err) {
 		c.Notes = append(slices.Clip(c.Notes), "Problems may be missing: "+err.Error())
 	}
 	return c
+}
+
+// protectedTopics has an entry for each of some topics that the topic policy refuses to delete.
+func (v *visit) protectedTopics(ctx context.Context, names ...string) map[string]error {
+	if len(names) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	refusals, _ := v.cluster.DeletionRefusals(ctx, names...) // a missing mark is harmless: the brokers still refuse
+	return refusals
 }
 
 // tiersOf returns the tiers of a topic by partition; nil: it is not tiered.

@@ -46,6 +46,13 @@ func TestAReviewHasTheRuleOfTheTopicPolicy(t *testing.T) {
 	review("add-partitions?topic=t", "max.partitions is 1", "partitions", "2")
 	review("alter-topic?topic=t", "the rule backup.enable=true", "settings", "backup.enable=false")
 	review("delete-topic?topic=t", "protected has t")
+
+	w.createTopic("u", 1, 1)
+	u.want("/topics/t", "it cannot be deleted")
+	u.lack(u.want("/topics/u", "Partitions"), "it cannot be deleted")
+	if got := u.want("/topics", "protected").find(`>(protected)<`); len(got) != 1 {
+		t.Errorf("the list marks %d topics as protected, want 1", len(got))
+	}
 }
 
 func TestATopicShowsOwnSettingsWhileTheyAreUnset(t *testing.T) {
