@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
@@ -80,4 +81,14 @@ func (w *world) registerWithAlter() {
 	producer, owner := w.logIn("producer", userPassword), w.logIn("owner", userPassword)
 	producer.wantText(register(producer), http.StatusUnprocessableEntity, "registry.require.alter=true")
 	owner.wantText(register(owner), http.StatusOK, "Version 1 the latest")
+}
+
+func TestPastedProtobufIsRecognizedWhateverTypeIsChosen(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, true, map[string]string{"offsets.topic.replication.factor": "1"})
+	u := w.logIn("admin", w.password)
+	form := values("type", "Avro", "schema", "syntax = \"proto3\";\r\nmessage Order { string id = 1; }")
+	review := u.wantText(u.do("/change/register-schema?subject=s", form), http.StatusOK, "Protobuf", "--type protobuf")
+	u.wantText(u.do("/apply", applyForm(review, "")), http.StatusOK, "Registered")
+	u.wantText(u.do("/subject/check?name=s", form), http.StatusOK, "has this schema already")
 }
