@@ -7,11 +7,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// javaPartitioner is made once, since that takes 8 µs. It has no state for keys that are not null.
+var javaPartitioner = kgo.StickyKeyPartitioner(nil).ForTopic("")
+
 // Partitioners has a function for each value of --partitioner. The function returns the partition
 // that clients with this hash choose for a key.
 var Partitioners = map[string]func(key []byte, partitions int) int32{
 	"murmur2": func(key []byte, partitions int) int32 {
-		return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: key}, partitions))
+		if key == nil {
+			key = []byte{}
+		}
+		return int32(javaPartitioner.Partition(&kgo.Record{Key: key}, partitions))
 	},
 	"crc32": func(key []byte, partitions int) int32 { return int32(crc32.ChecksumIEEE(key) % uint32(partitions)) },
 	"fnv1a": func(key []byte, partitions int) int32 {
