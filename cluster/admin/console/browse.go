@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 )
 
 // browse finds the next records of a page, in the order of their times, without reading much more than it shows.
@@ -20,7 +22,7 @@ import (
 // the lanes' first matches. So a lane is read only while it has no match waiting. A log can only be read
 // forward, so a lane that goes backward reads a window at the end of its range, and then one before that.
 type browse struct {
-	scanner
+	*scan.Scanner
 	lanes      []*lane
 	isBackward bool
 	match      func(*kgo.Record) *recordRow // nil: the record is no match. It may decode the record
@@ -28,7 +30,7 @@ type browse struct {
 }
 
 type lane struct {
-	span
+	scan.Span
 	low, high int64       // the range
 	found     []recordRow // in the order of showing; they are outside the range
 	shown     int
@@ -42,8 +44,8 @@ type lane struct {
 }
 
 func (b *browse) addLane(partition, leader int32, low, high int64) {
-	l := &lane{span: span{partition: partition, leader: leader, limit: 32 << 10}, low: low, high: max(low, high)}
-	l.visit = func(r *kgo.Record) bool {
+	l := &lane{Span: scan.Span{Partition: partition, Leader: leader, Limit: 32 << 10}, low: low, high: max(low, high)}
+	l.Visit = func(r *kgo.Record) bool {
 		row := b.match(r)
 		if row == nil {
 			return true
@@ -68,7 +70,7 @@ func (b *browse) run(ctx context.Context, n int, budget time.Duration) (rows []r
 	}
 	begin, hasProgress := time.Now(), false
 	for isOrdered = true; len(rows) < n; {
-		needy := slices.DeleteFunc(slices.Clone(b.lanes), func(l *lane) bool { return len(l.found) > 0 || l.low >= l.high || l.err != nil })
+		needy := slices.DeleteFunc(slices.Clone(b.lanes), func(l *lane) bool { return len(l.found) > 0 || l.low >= l.high || l.Err != nil })
 		if len(needy) > 0 && ctx.Err() == nil && (!hasProgress || time.Since(begin) < budget) {
 			hasProgress = b.read(ctx, needy) || hasProgress
 			continue
@@ -106,37 +108,37 @@ func (b *browse) goesFirst(l, other *lane) bool {
 
 // read fetches once for some lanes, and reports whether the range of one has become smaller.
 func (b *browse) read(ctx context.Context, lanes []*lane) (hasProgress bool) {
-	share := min(max(roundBytes/len(lanes), 32<<10), 4<<20)
-	var spans []*span
+	share := min(max(scan.RoundBytes/len(lanes), 32<<10), 4<<20)
+	var spans []*scan.Span
 	for _, l := range lanes {
-		if spans = append(spans, &l.span); l.isOpen {
-			l.limit = max(l.limit, min(2*l.limit, share))
+		if spans = append(spans, &l.Span); l.isOpen {
+			l.Limit = max(l.Limit, min(2*l.Limit, share))
 			continue
 		}
-		l.next, l.end, l.floor, l.bytes, l.hasDropped, l.isOpen = l.low, l.high, l.low, 0, false, b.isBackward
+		l.Next, l.End, l.Floor, l.Bytes, l.hasDropped, l.isOpen = l.low, l.high, l.low, 0, false, b.isBackward
 		if b.isBackward && l.bytesOfOffset > 0 {
 			l.window = max(min(l.window, int64(float64(share)/l.bytesOfOffset)), 1)
-			l.limit = int(float64(l.window)*l.bytesOfOffset*1.1) + 32<<10
+			l.Limit = int(float64(l.window)*l.bytesOfOffset*1.1) + 32<<10
 		}
 		if b.isBackward {
-			l.next = max(l.low, l.high-l.window)
+			l.Next = max(l.low, l.high-l.window)
 		}
-		l.begin = l.next
+		l.Begin = l.Next
 	}
 	begin, growth := time.Now(), int64(4)
-	if b.fetch(ctx, spans); time.Since(begin) > searchBudget/4 { // a window shows nothing until it is complete
+	if b.Fetch(ctx, spans); time.Since(begin) > searchBudget/4 { // a window shows nothing until it is complete
 		growth = 1
 	}
 	for _, l := range lanes {
 		switch {
 		case !b.isBackward:
-			hasProgress = hasProgress || l.next > l.low
-			l.low, l.limit = l.next, max(l.limit, min(int(growth)*l.limit, share))
-		case l.next < l.end:
+			hasProgress = hasProgress || l.Next > l.low
+			l.low, l.Limit = l.Next, max(l.Limit, min(int(growth)*l.Limit, share))
+		case l.Next < l.End:
 			continue
 		default:
-			l.bytesOfOffset, l.window = float64(l.bytes)/float64(l.end-l.begin), min(growth*l.window, 1<<40)
-			if l.high, l.isOpen, hasProgress = l.begin, false, true; l.hasDropped {
+			l.bytesOfOffset, l.window = float64(l.Bytes)/float64(l.End-l.Begin), min(growth*l.window, 1<<40)
+			if l.high, l.isOpen, hasProgress = l.Begin, false, true; l.hasDropped {
 				l.high = l.hits[0].Offset
 			}
 			slices.Reverse(l.hits)
@@ -151,7 +153,7 @@ func (b *browse) read(ctx context.Context, lanes []*lane) (hasProgress bool) {
 // left returns how many offsets were not looked at, in the lanes that can be read.
 func (b *browse) left() (sum int64) {
 	for _, l := range b.lanes {
-		if l.err == nil {
+		if l.Err == nil {
 			sum += l.high - l.low
 		}
 	}
@@ -162,18 +164,18 @@ func (b *browse) left() (sum int64) {
 func (b *browse) problem() (notes []string, _ error) {
 	partitions := map[string][]string{} // by reason
 	for _, l := range b.lanes {
-		if lacksRight(l.err) {
-			return nil, l.err
+		if lacksRight(l.Err) {
+			return nil, l.Err
 		}
-		if l.err != nil {
-			partitions[l.err.Error()] = append(partitions[l.err.Error()], itoa(l.partition))
+		if l.Err != nil {
+			partitions[l.Err.Error()] = append(partitions[l.Err.Error()], itoa(l.Partition))
 		}
 	}
 	for reason, list := range partitions {
 		notes = append(notes, fmt.Sprintf("Records of the partitions %s are missing: %s.", strings.Join(list[:min(len(list), 20)], ", "), strings.TrimSuffix(reason, ".")))
 	}
-	if slices.Sort(notes); b.skipped != nil {
-		notes = append(notes, "Some "+b.skipped.Error())
+	if slices.Sort(notes); b.Skipped != nil {
+		notes = append(notes, "Some "+b.Skipped.Error())
 	}
 	return notes, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 )
 
 const (
@@ -40,16 +41,16 @@ func (s *session) newRecordReader() operate.RecordReader {
 			return fmt.Errorf("partition %d of %s has no leader", at.Partition, at.Topic)
 		}
 		goesOn := true
-		sp := &span{partition: at.Partition, leader: p.Leader, next: from, begin: from, floor: from, end: end, limit: int(min(end-from, 1<<10)) << 10}
-		sp.visit = func(r *kgo.Record) bool {
+		sp := &scan.Span{Partition: at.Partition, Leader: p.Leader, Next: from, Begin: from, Floor: from, End: end, Limit: int(min(end-from, 1<<10)) << 10}
+		sp.Visit = func(r *kgo.Record) bool {
 			goesOn = visit(r)
 			return goesOn
 		}
-		sc := &scanner{session: s, topic: t, isCommitted: true}
-		for goesOn && sp.next < sp.end && sp.err == nil {
-			sc.fetch(ctx, []*span{sp})
+		sc := s.newScanner(t, true)
+		for goesOn && sp.Next < sp.End && sp.Err == nil {
+			sc.Fetch(ctx, []*scan.Span{sp})
 		}
-		return cmp.Or(sp.err, sc.skipped)
+		return cmp.Or(sp.Err, sc.Skipped)
 	}
 }
 

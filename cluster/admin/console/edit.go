@@ -139,7 +139,7 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 	d.key.describe(c, v.asWritten(ctx, &d.key, key, r), &c.preview.Rows[0][0])
 	d.value.describe(c, v.asWritten(ctx, &d.value, value, r), &c.preview.Rows[0][1])
 	if d.original != nil {
-		c.notes = append(d.original.outcome.notes(), c.notes...)
+		c.notes = append(outcomeNotes(d.original.outcome), c.notes...)
 		c.summary += " The original stays at offset " + itoa(d.original.Offset) + "."
 		if !bytes.Equal(r.Key, d.original.Key) && r.Partition == d.original.Partition {
 			c.notes = append(c.notes, "The key has changed, but the partition is still that of the original. Clear the partition to choose it by the key.")

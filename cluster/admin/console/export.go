@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 )
 
 // An export is refused if it would have to read more than maxExportedOffsets. If it passes one of the other limits,
@@ -183,7 +184,8 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 	defer release()
 	decodes := v.console.configured != nil || v.param("decode") != ""
 	decodeForSearch := v.searchDecoder(ctx, d, e, format, decodes)
-	sc := &scanner{session: v.session, topic: e.topic, isCommitted: e.isCommitted, findsOutcomes: format == decodedLines}
+	sc := v.newScanner(e.topic, e.isCommitted)
+	sc.FindsOutcomes = format == decodedLines
 	visit := func(r *kgo.Record) bool {
 		if !e.isInTime(r) {
 			return true
@@ -206,7 +208,7 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 		}
 		switch format {
 		case decodedLines:
-			err = lines.Encode(decodedRecord(r, key, value, sc.outcome))
+			err = lines.Encode(decodedRecord(r, key, value, sc.Outcome))
 		case commaSeparated:
 			if decodes {
 				d.decode(ctx, r)
@@ -219,20 +221,20 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 		}
 		return err == nil
 	}
-	var spans []*span
+	var spans []*scan.Span
 	for _, r := range e.ranges {
-		spans = append(spans, &span{partition: r.Partition, leader: r.Leader, next: r.start, floor: r.start, end: r.end, limit: 1 << 20, visit: visit})
+		spans = append(spans, &scan.Span{Partition: r.Partition, Leader: r.Leader, Next: r.start, Floor: r.start, End: r.end, Limit: 1 << 20, Visit: visit})
 	}
 	for err == nil {
-		if spans = slices.DeleteFunc(spans, func(s *span) bool { return s.next >= s.end }); len(spans) == 0 {
+		if spans = slices.DeleteFunc(spans, func(s *scan.Span) bool { return s.Next >= s.End }); len(spans) == 0 {
 			if err = ctx.Err(); err != nil { // the last match may have been cut short
 				return err
 			}
 			return out.Flush()
 		}
-		sc.fetch(ctx, spans)
+		sc.Fetch(ctx, spans)
 		for _, s := range spans {
-			err = cmp.Or(err, s.err, sc.skipped)
+			err = cmp.Or(err, s.Err, sc.Skipped)
 		}
 	}
 	return err
@@ -256,11 +258,11 @@ func jsonRecord(r *kgo.Record) (line records.JSONRecord) {
 // decodedLine is a line of an export in the format decodedLines.
 type decodedLine struct {
 	records.JSONRecord
-	Transaction outcome `json:"transaction,omitempty"`
+	Transaction scan.Outcome `json:"transaction,omitempty"`
 }
 
 // decodedRecord returns a decoded record, in which JSON is not a string. Text such as 42 stays a string.
-func decodedRecord(r *kgo.Record, storedKey, storedValue []byte, o outcome) decodedLine {
+func decodedRecord(r *kgo.Record, storedKey, storedValue []byte, o scan.Outcome) decodedLine {
 	line := jsonRecord(r)
 	line.Topic, line.Offset, line.Timestamp = r.Topic, &r.Offset, records.JSONValue(itoa(r.Timestamp.UnixMilli()))
 	isJSON := func(data, stored []byte) bool {

@@ -130,7 +130,7 @@ func planSendAgain(ctx context.Context, v *visit, form url.Values) (c *change, e
 	var notes []string
 	withCopy := func(ctx context.Context, use func(*kgo.Record) error) error {
 		return v.withRecord(ctx, source, func(r *storedRecord) error {
-			if notes = r.outcome.notes(); target != source || partitioner.Hashes(r.Key) {
+			if notes = outcomeNotes(r.outcome); target != source || partitioner.Hashes(r.Key) {
 				r.Partition = records.AnyPartition
 			}
 			return use(&kgo.Record{Topic: target, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -21,7 +22,7 @@ func (v *visit) recordParams() (partition int32, offset int64, _ error) {
 // storedRecord is a record as it is in its log.
 type storedRecord struct {
 	*kgo.Record
-	outcome outcome
+	outcome scan.Outcome
 }
 
 // readRecord returns a copy of the record that the URL names. The caller must have a turn of reads or exports.
@@ -41,21 +42,22 @@ func (v *visit) readRecord(ctx context.Context, topic string) (found *storedReco
 	if r := ranges[0]; offset < r.start || offset >= r.end {
 		return nil, fmt.Errorf("there is no record at offset %d: partition %d begins at %d, and its next record gets %d", offset, partition, r.start, r.end)
 	}
-	s := &span{partition: partition, leader: ranges[0].Leader, next: offset, begin: offset, floor: offset, end: offset + 1, limit: 1}
-	sc := &scanner{session: v.session, topic: t, findsOutcomes: true}
-	s.visit = func(r *kgo.Record) bool {
-		found = &storedRecord{outcome: sc.outcome}
+	s := &scan.Span{Partition: partition, Leader: ranges[0].Leader, Next: offset, Begin: offset, Floor: offset, End: offset + 1, Limit: 1}
+	sc := v.newScanner(t, false)
+	sc.FindsOutcomes = true
+	s.Visit = func(r *kgo.Record) bool {
+		found = &storedRecord{outcome: sc.Outcome}
 		found.Record = &kgo.Record{Topic: topic, Partition: partition, Offset: offset, Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Headers: slices.Clone(r.Headers)}
 		for i := range found.Headers {
 			found.Headers[i].Value = bytes.Clone(found.Headers[i].Value)
 		}
 		return false
 	}
-	for s.next < s.end && s.err == nil {
-		sc.fetch(ctx, []*span{s})
+	for s.Next < s.End && s.Err == nil {
+		sc.Fetch(ctx, []*scan.Span{s})
 	}
 	if found == nil {
-		return nil, cmp.Or(s.err, sc.skipped, fmt.Errorf("there is no record at offset %d: compaction has removed it, or it is a transaction marker", offset))
+		return nil, cmp.Or(s.Err, sc.Skipped, fmt.Errorf("there is no record at offset %d: compaction has removed it, or it is a transaction marker", offset))
 	}
 	return found, nil
 }
@@ -133,7 +135,7 @@ func (v *visit) describeRecord(ctx context.Context, r *storedRecord) ([4]*conten
 			links(link{Text: "Show all", URL: recordURL("record", r.Topic, r.Partition, r.Offset, "header", itoa(i))}))
 	}
 	return [4]*content{
-		{Notes: append(r.outcome.notes(), v.decodingNotes(cmp.Or(d.failure, d.doubt))...), Facts: []fact{
+		{Notes: append(outcomeNotes(r.outcome), v.decodingNotes(cmp.Or(d.failure, d.doubt))...), Facts: []fact{
 			{Label: "Partition", Value: itoa(r.Partition)}, {Label: "Offset", Value: itoa(r.Offset)},
 			{Label: "Size", Value: formatBytes(float64(len(storedKey) + len(storedValue)))}, {Label: "Time (UTC)", Value: formatTime(r.Timestamp.UnixMilli()), Tone: "mono", IsTime: true},
 		}},

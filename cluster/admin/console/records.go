@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
+	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
@@ -54,7 +55,7 @@ type recordRow struct {
 	Key, Value             snippet
 	KeySchema, ValueSchema link
 	Headers                int
-	Outcome                outcome
+	Outcome                scan.Outcome
 	Cells                  []snippet // for recordList.Columns; nil: the row shows Value
 	head                   []byte    // see fieldColumns.fill
 	isHeadCut              bool
@@ -301,6 +302,21 @@ func recordsPage(v *visit) {
 	v.show(p)
 }
 
+func (s *session) newScanner(t kadm.TopicDetail, isCommitted bool) *scan.Scanner {
+	return &scan.Scanner{Client: s.kafka, Topic: t, Timeout: 2 * brokerTimeout, IsCommitted: isCommitted}
+}
+
+// outcomeNotes returns what a page says about a record with an outcome.
+func outcomeNotes(o scan.Outcome) []string {
+	switch o {
+	case scan.Aborted:
+		return []string{"This record's transaction was aborted. Consumers with read_committed never get the record."}
+	case scan.Undecided:
+		return []string{"Whether this record is committed is not known yet: its transaction, or an earlier one in its partition, is open."}
+	}
+	return nil
+}
+
 var errBusy = errors.New("the console reads as many records as it may at a time; try again in a moment")
 
 // recordList reads a page. The parameter cursor says where the last page or step has ended, and the
@@ -324,7 +340,8 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	if err != nil {
 		return nil, err
 	}
-	b := &browse{scanner: scanner{session: v.session, topic: t, isCommitted: q.isCommitted, findsOutcomes: true}, isBackward: q.from == nil, isSearch: !q.filter.IsEmpty()}
+	b := &browse{Scanner: v.newScanner(t, q.isCommitted), isBackward: q.from == nil, isSearch: !q.filter.IsEmpty()}
+	b.FindsOutcomes = true
 	turn, budget := v.console.reads, pageBudget
 	if b.isSearch {
 		turn, budget = v.console.searches, searchBudget
@@ -350,7 +367,7 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 			return nil
 		}
 		row := newRecordRow(r, size, wanted)
-		row.schemas, row.Outcome = names, b.outcome
+		row.schemas, row.Outcome = names, b.Outcome
 		columns.fill(&row, r.Value)
 		return &row
 	}
@@ -386,8 +403,8 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	v.describeOpening(list, columns)
 	if v.param("live") != "" && b.isBackward {
 		for i, l := range b.lanes {
-			if l.err == nil {
-				after[l.partition] = max(ranges[i].end, after[l.partition])
+			if l.Err == nil {
+				after[l.Partition] = max(ranges[i].end, after[l.Partition])
 			}
 		}
 		v.describeTail(list, b, after)
@@ -408,8 +425,8 @@ func (v *visit) describeTail(list *recordList, b *browse, ends cursor) {
 
 func (v *visit) describePage(list *recordList, b *browse, position cursor, total int64) {
 	for _, l := range b.lanes {
-		if position[l.partition] = l.low; b.isBackward {
-			position[l.partition] = l.high
+		if position[l.Partition] = l.low; b.isBackward {
+			position[l.Partition] = l.high
 		}
 	}
 	first, more := link{Text: "Newest"}, link{Text: "Older"}

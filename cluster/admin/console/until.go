@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 )
 
 // A broker finds the first record of a time or later. That may be a single one from a producer with
@@ -32,7 +33,7 @@ func (q *recordQuery) isInTime(r *kgo.Record) bool {
 
 // endSearch looks for the last record of a partition that is before a time.
 type endSearch struct {
-	span            // the piece
+	scan.Span       // the piece
 	low, high int64 // the offset after that record is from low to high
 	probed    int64 // where the piece begins
 	step      int64
@@ -48,9 +49,9 @@ func (e *endSearch) nextPiece() {
 }
 
 func (e *endSearch) setPiece(begin int64) {
-	e.probed, e.next, e.floor = begin, begin, begin
-	e.end = min(begin+records.TimeLookAhead, e.high)
-	e.bytes = 0
+	e.probed, e.Next, e.Floor = begin, begin, begin
+	e.End = min(begin+records.TimeLookAhead, e.high)
+	e.Bytes = 0
 }
 
 // passEarlierRecords moves each offset in untils past the records from before a time that follow it.
@@ -61,8 +62,8 @@ func (s *session) passEarlierRecords(ctx context.Context, t kadm.TopicDetail, mi
 	defer s.console.reads.release()
 	var searches []*endSearch
 	for at, until := range untils {
-		e := &endSearch{span: span{partition: at.Partition, leader: t.Partitions[at.Partition].Leader, limit: 32 << 10}, low: until, high: ends[at]}
-		e.visit = func(r *kgo.Record) bool {
+		e := &endSearch{Span: scan.Span{Partition: at.Partition, Leader: t.Partitions[at.Partition].Leader, Limit: 32 << 10}, low: until, high: ends[at]}
+		e.Visit = func(r *kgo.Record) bool {
 			if r.Timestamp.UnixMilli() < millis {
 				e.low = max(e.low, r.Offset+1)
 				untils[at] = e.low
@@ -72,24 +73,24 @@ func (s *session) passEarlierRecords(ctx context.Context, t kadm.TopicDetail, mi
 		e.setPiece(until)
 		searches = append(searches, e)
 	}
-	sc := &scanner{session: s, topic: t}
+	sc := s.newScanner(t, false)
 	for ctx.Err() == nil {
-		searches = slices.DeleteFunc(searches, func(e *endSearch) bool { return e.low >= e.high || e.err != nil })
+		searches = slices.DeleteFunc(searches, func(e *endSearch) bool { return e.low >= e.high || e.Err != nil })
 		if len(searches) == 0 {
 			break
 		}
-		var spans []*span
+		var spans []*scan.Span
 		for _, e := range searches {
-			spans = append(spans, &e.span)
+			spans = append(spans, &e.Span)
 		}
-		sc.fetch(ctx, spans)
+		sc.Fetch(ctx, spans)
 		for _, e := range searches {
 			switch {
-			case lacksRight(e.err):
-				return nil, e.err
-			case e.err != nil:
-				notes = []string{fmt.Sprintf("Records from before Until may be missing, such as in partition %d: %v.", e.partition, e.err)}
-			case e.next >= e.end || e.bytes > maxProbeBytes:
+			case lacksRight(e.Err):
+				return nil, e.Err
+			case e.Err != nil:
+				notes = []string{fmt.Sprintf("Records from before Until may be missing, such as in partition %d: %v.", e.Partition, e.Err)}
+			case e.Next >= e.End || e.Bytes > maxProbeBytes:
 				e.nextPiece()
 			}
 		}

@@ -1,4 +1,4 @@
-package console
+package scan
 
 import (
 	"bytes"
@@ -25,7 +25,7 @@ func TestRecordsOfALargeBatchAreVisitedAfterItsRelease(t *testing.T) {
 	}
 	var visited []wire.Offset
 	err = eachRecord(h, 1, 6, func(r *batch.Record) bool {
-		expanded, err := h.Expand(maxPlainBytes) // waits for ever unless the budget is free
+		expanded, err := h.Expand(MaxPlainBytes) // waits for ever unless the budget is free
 		expanded.Release()
 		if visited = append(visited, r.Offset); err != nil || bytes.Count(r.Value, []byte{byte(r.Offset)}) != len(r.Value) {
 			t.Errorf("record %d has another value than was written (%v)", r.Offset, err)
