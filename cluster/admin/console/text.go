@@ -18,14 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
-// formatCount returns a number with commas between its thousands.
-func formatCount(n int64) string {
-	s := strconv.FormatInt(n, 10)
-	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
-}
+func formatCount(n int64) string { return plural.Thousands(n) }
 
 // formatAmount returns a rate or a count, with a decimal if it is small.
 func formatAmount(x float64) string {

@@ -64,7 +64,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		"topic create TARGET", "topic describe TOPIC", "topic alter TOPIC --partitions 2 --config retention.ms=100000",
 		"topic trim TOPIC --until end --execute", "topic delete TOPIC --yes", "topic elect TOPIC",
 		"bucket mark TARGET", "bucket unmark MARK", "topic restore TOPIC --point MARK --as TARGET", "topic undelete TOPIC", "topic undelete --format json",
-		"topic compare TOPIC", "topic copy SOURCE TARGET", "topic copy SOURCE TARGET --group GROUP",
+		"topic compare TOPIC", "topic analyze TOPIC", "topic copy SOURCE TARGET", "topic copy SOURCE TARGET --group GROUP",
 		"group describe GROUP", "group export GROUP", "group reset GROUP --topic TOPIC --to start --execute", "group delete GROUP", "group delete GROUP --topic TOPIC:0",
 		"consume TOPIC --from start --count 1 --share TARGET", "group dead-letters GROUP", "group resend GROUP --to-topic TARGET --yes",
 		"txn describe ID", "client list", "client describe kraftgo",

@@ -16,6 +16,15 @@ func Count[N Integer](n N, noun string) string {
 	return strconv.FormatInt(int64(n), 10) + " " + Noun(n, noun)
 }
 
+// Thousands returns a number with commas between its thousands.
+func Thousands(n int64) string {
+	s := strconv.FormatInt(n, 10)
+	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
 // Noun returns the noun if n is 1, and otherwise the noun with an "s". Use Pick for a noun that has
 // another plural.
 func Noun[N Integer](n N, noun string) string {

@@ -75,6 +75,7 @@ var Needed = map[string][]neededRight{
 	"bench latency":      {benchTopicRights, {"read,write topic TOPIC", withTopic}},
 	"topic create":       {{grant: "create,describe topic TOPIC"}},
 	"topic describe":     {{grant: "describe,describe-configs topic TOPIC"}},
+	"topic analyze":      {{grant: "read topic TOPIC"}},
 	"topic alter":        {{grant: "alter,alter-configs topic TOPIC"}, {"alter cluster", withFlag("replicas")}},
 	"topic trim":         {{grant: "delete topic TOPIC"}},
 	"topic delete":       {{grant: "delete topic TOPIC"}},

@@ -31,7 +31,7 @@ import (
 func Command() *cli.Command {
 	return &cli.Command{
 		Name:  "topic",
-		Usage: "create, list, describe, alter, copy, trim, delete and undelete topics, compare their replicas, elect their leaders",
+		Usage: "create, list, describe, analyze, alter, copy, trim, delete and undelete topics, compare their replicas, elect their leaders",
 		Subcommands: []*cli.Command{
 			{
 				Name: "create", Usage: "create topics", UsageText: "kraftgo topic create NAME... [flags]",
@@ -70,6 +70,7 @@ func Command() *cli.Command {
 					cmdline.RepeatedFlag("delete-config", "reset the setting `KEY` to its default"))...),
 				Action: exit.EndOnSignal(topicAlter),
 			},
+			analyzeCommand(),
 			trimCommand(),
 			recordcmd.CopyCommand(),
 			compareCommand(),

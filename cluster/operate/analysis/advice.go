@@ -1,0 +1,123 @@
+package analysis
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+const (
+	// Below minRecords, skew and small batches cost nothing, and may be chance.
+	minRecords = 1000
+	// A partition is hot if it has maxSkew times the mean.
+	maxSkew = 1.5
+	// Batches are tiny below both of these. That matters from minBatchesPerSecond on.
+	tinyBatchRecords    = 4
+	tinyBatchBytes      = 4 << 10
+	minBatchesPerSecond = 50
+	// Compression is worth its CPU from this ratio on, and worth a change from so many bytes on.
+	worthwhileRatio = 2
+	worthwhileBytes = 1 << 20
+)
+
+// advise returns the advice for a report. The topic's max.message.bytes is "" if it is not known.
+// No advice contains a key, since pages and terminals treat a command in it as ours.
+func advise(r *Report, maxMessageBytes string) []Advice {
+	out := []Advice{}
+	for _, a := range []*Advice{adviseOnSplitKeys(r), adviseOnSkew(r), adviseOnSize(r, maxMessageBytes), adviseOnBatches(r), adviseOnCompression(r)} {
+		if a != nil {
+			out = append(out, *a)
+		}
+	}
+	return out
+}
+
+func adviseOnSplitKeys(r *Report) *Advice {
+	split := r.Keys.Split
+	if split.Low == 0 {
+		return nil
+	}
+	a := &Advice{Kind: "split-keys", Text: fmt.Sprintf("Keys in more than one partition: %s. Their records have no order, and compaction and tombstones reach only one partition.", split)}
+	switch r.Placement.Kind {
+	case Grown:
+		a.Text += fmt.Sprintf(" The topic seems to have had %s before.", counted(int64(r.Placement.FormerCount), "partition"))
+		a.Next = "Retention ends this by itself. In a compacted topic, write a tombstone to each key's former partition, with 'kraftgo produce --partition'."
+	case Mixed:
+		a.Text += " The producers seem to use different partitioners."
+		a.Next = "Give all producers the same one: librdkafka hashes as Java does with partitioner=murmur2_random, and 'kraftgo produce' has --partitioner."
+	default:
+		a.Next = "Look for a producer that chooses partitions by itself or in turns, or whose partitioner ignores keys."
+	}
+	return a
+}
+
+func adviseOnSkew(r *Report) *Advice {
+	if r.Records < minRecords || r.Skew < maxSkew {
+		return nil
+	}
+	hot := r.Fullest()
+	a := &Advice{Kind: "skew", Text: fmt.Sprintf("Partition %d has %s of the records, %.1f times the mean, so its consumer falls behind first.", hot.Partition, Percent(ratio(hot.Records, r.Records)), r.Skew)}
+	excess := hot.Records - r.Records/int64(len(r.Partitions))
+	heaviest := int64(0)
+	for _, k := range r.Keys.Heaviest {
+		if !k.Key.isSplit() && k.Key.Partitions[0] == hot.Partition {
+			heaviest = max(heaviest, k.Records.Value)
+		}
+	}
+	switch {
+	case r.WithoutKey > r.Records/2:
+		a.Next = "Most records have no key. Look for a producer that names the partition, or that sends large batches and runs only briefly."
+	case heaviest >= excess/2 && heaviest >= 2*(r.Records/max(r.Keys.Distinct.Value, 1)):
+		a.Kind = "hot-key"
+		a.Text += fmt.Sprintf(" Its heaviest key alone has %s of all records.", Percent(ratio(heaviest, r.Records)))
+		a.Next = "More partitions do not spread one key. Use a finer key, or add a suffix to this one if its records need no common order."
+	case r.Keys.Distinct.Value < 20*int64(len(r.Partitions)):
+		a.Kind = "few-keys"
+		a.Next = fmt.Sprintf("With only %s, a hash cannot fill the partitions evenly. Use a finer key, or no key if the records need no order.", counted(r.Keys.Distinct.Value, "key"))
+	default:
+		a.Next = "No single key explains it. Look for a producer that names the partition, or has a partitioner of its own."
+	}
+	return a
+}
+
+func adviseOnSize(r *Report, maxMessageBytes string) *Advice {
+	limit, err := strconv.ParseInt(maxMessageBytes, 10, 64)
+	largest := r.Sizes.Largest
+	if err != nil || largest == nil || largest.Bytes < limit/2 {
+		return nil
+	}
+	return &Advice{Kind: "large-records",
+		Text: fmt.Sprintf("The largest record has %s, and the topic's max.message.bytes allows %s after compression.", operate.FormatBytes(largest.Bytes), operate.FormatBytes(limit)),
+		Next: fmt.Sprintf("Look at it with 'kraftgo consume %s'. Keep large values elsewhere and send a reference, or raise the limits of the topic and its producers.",
+			escape.Argument(r.Topic, fmt.Sprintf("--partition %d --from offset:%d --count 1", largest.Partition, largest.Offset)))}
+}
+
+func adviseOnBatches(r *Report) *Advice {
+	b := r.Batches
+	switch {
+	case b.Count < minRecords, r.First == nil:
+		return nil
+	case b.RecordsPerBatch >= tinyBatchRecords, b.StoredBytes/b.Count >= tinyBatchBytes:
+		return nil
+	case r.Removed > r.Records/2: // compaction has thinned them
+		return nil
+	case float64(b.Count) < minBatchesPerSecond*r.Last.Sub(*r.First).Seconds():
+		return nil
+	}
+	return &Advice{Kind: "tiny-batches",
+		Text: fmt.Sprintf("The batches are tiny: %.1f records and %s on average. Each costs the brokers about as much as a full one.", b.RecordsPerBatch, operate.FormatBytes(b.StoredBytes/b.Count)),
+		Next: "Do not wait or flush after each record, keep one producer for the life of the process, and set linger.ms to 5 or more."}
+}
+
+func adviseOnCompression(r *Report) *Advice {
+	b := r.Batches
+	if b.Codecs[batch.CodecNone.String()] < (b.Count+1)/2 || b.ZstdRatio < worthwhileRatio || b.StoredBytes < worthwhileBytes {
+		return nil
+	}
+	return &Advice{Kind: "uncompressed",
+		Text: fmt.Sprintf("Most batches are not compressed. With zstd, a sample of them is %.1f times smaller.", b.ZstdRatio),
+		Next: "Set compression.type=zstd or lz4 in the producers."}
+}

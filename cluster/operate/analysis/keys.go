@@ -1,0 +1,183 @@
+package analysis
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/apache/datasketches-go/frequencies"
+	"github.com/apache/datasketches-go/tuple"
+	"github.com/cespare/xxhash/v2"
+)
+
+const (
+	// maxKeyBytes is how much of a key a report has.
+	maxKeyBytes      = 128
+	maxKeyPartitions = 8
+	maxSplitExamples = 5
+
+	// The sample has all keys up to 61,440, and then at least 2^15. Its standard error is at most 0.56 %.
+	sampleSizeLog = 15
+	// The counters are exact up to 49,152 keys. Beyond that, the error is below 0.006 % of the records.
+	counterSlots = 1 << 16
+	// standardDeviations is the width of the bounds of an estimate from the sample.
+	standardDeviations = 3
+)
+
+// hashKey stands for a key in the sketches. It has no seed, so a range always gives the same estimates.
+func hashKey(key []byte) uint64 { return xxhash.Sum64(key) }
+
+// keyTally counts keys in bounded memory.
+type keyTally struct {
+	// sample is a uniform sample of the distinct keys. It knows all partitions of each, since a key is
+	// in it either from its first record on, or never.
+	sample *tuple.UpdateSketch[*sampledKey, occurrence]
+	// counters finds the heaviest keys. counted has the keys that have a counter, by their hashes.
+	counters *frequencies.LongsSketch
+	counted  map[uint64]*Key
+	err      error // the first one of a sketch
+}
+
+// occurrence is a record's key and partition. The key is valid only during a call.
+type occurrence struct {
+	hash      uint64
+	key       []byte
+	partition int32
+}
+
+// sampledKey is a [tuple.UpdatableSummary]. It gets the bytes of its key only when that is split.
+type sampledKey struct {
+	Key
+	hash uint64
+}
+
+func (s *sampledKey) Reset()               { *s = sampledKey{} }
+func (s *sampledKey) Clone() tuple.Summary { return new(*s) }
+
+func (s *sampledKey) Update(o occurrence) {
+	s.addPartition(o.partition)
+	if s.isSplit() && s.Bytes == nil {
+		s.hash = o.hash
+		s.setBytes(o.key)
+	}
+}
+
+func newKeyTally() (*keyTally, error) {
+	sample, sampleErr := tuple.NewUpdateSketch[*sampledKey, occurrence](func() *sampledKey { return &sampledKey{} }, tuple.WithUpdateSketchLgK(sampleSizeLog))
+	counters, countersErr := frequencies.NewLongsSketchWithMaxMapSize(counterSlots)
+	return &keyTally{sample: sample, counters: counters, counted: map[uint64]*Key{}}, cmp.Or(sampleErr, countersErr)
+}
+
+func (t *keyTally) add(hash uint64, key []byte, partition int32) {
+	if err := t.sample.UpdateUint64(hash, occurrence{hash, key, partition}); !errors.Is(err, tuple.ErrHashExceedsTheta) {
+		t.err = cmp.Or(t.err, err)
+	}
+	k := t.counted[hash]
+	if k == nil {
+		k = &Key{}
+		k.setBytes(key)
+		t.counted[hash] = k
+	}
+	k.addPartition(partition)
+	t.err = cmp.Or(t.err, t.counters.Update(int64(hash)))
+	// A full sketch drops at least half of its counters at once.
+	if len(t.counted) > t.counters.GetNumActiveItems() {
+		maps.DeleteFunc(t.counted, func(hash uint64, _ *Key) bool { return t.leastRecords(hash) == 0 })
+	}
+}
+
+// leastRecords returns a lower bound for the records of a key. It is 0 for a key without a counter.
+func (t *keyTally) leastRecords(hash uint64) int64 {
+	n, err := t.counters.GetLowerBound(int64(hash))
+	t.err = cmp.Or(t.err, err)
+	return n
+}
+
+// result takes the number of all records, and of those with a key.
+func (t *keyTally) result(topKeys int, records, withKey int64) (Keys, error) {
+	out := Keys{Heaviest: []HeavyKey{}, SplitExamples: []Key{}}
+	split := map[uint64]Key{}
+	margin := t.counters.GetMaximumError()
+	for hash, k := range t.counted {
+		slices.Sort(k.Partitions)
+		if k.isSplit() {
+			split[hash] = *k
+		}
+		if low := t.leastRecords(hash); low > margin {
+			count := Count{Value: low + margin/2, Low: low, High: low + margin}
+			out.Heaviest = append(out.Heaviest, HeavyKey{Key: *k, Records: count, Share: ratio(count.Value, records)})
+		}
+	}
+	slices.SortFunc(out.Heaviest, func(a, b HeavyKey) int {
+		return cmp.Or(cmp.Compare(b.Records.Low, a.Records.Low), bytes.Compare(a.Key.Bytes, b.Key.Bytes))
+	})
+	out.Heaviest = slices.Clone(out.Heaviest[:min(len(out.Heaviest), topKeys)])
+
+	splitInSample := uint32(0)
+	for _, s := range t.sample.All() {
+		if s.isSplit() {
+			splitInSample++
+			slices.Sort(s.Partitions)
+			split[s.hash] = s.Key
+		}
+	}
+	out.Distinct = t.estimate(t.sample.NumRetained(), 0, withKey)
+	out.Split = t.estimate(splitInSample, int64(len(split)), withKey/2)
+	examples := slices.SortedFunc(maps.Values(split), func(a, b Key) int { return bytes.Compare(a.Bytes, b.Bytes) })
+	out.SplitExamples = append(out.SplitExamples, examples[:min(len(examples), maxSplitExamples)]...)
+	return out, t.err
+}
+
+// estimate returns how many keys have a property that inSample keys of the sample have. The result is
+// known to be from least to most.
+func (t *keyTally) estimate(inSample uint32, least, most int64) Count {
+	low, lowErr := t.sample.LowerBoundFromSubset(standardDeviations, inSample)
+	high, highErr := t.sample.UpperBoundFromSubset(standardDeviations, inSample)
+	t.err = cmp.Or(t.err, lowErr, highErr)
+	fit := func(x float64) int64 { return min(max(int64(x), least), most) }
+	return Count{Value: fit(math.Round(float64(inSample) / t.sample.Theta())), Low: fit(math.Floor(low)), High: fit(math.Ceil(high))}
+}
+
+// setBytes keeps the beginning of a key. It does not cut within a character, so that text stays text.
+func (k *Key) setBytes(key []byte) {
+	end := min(len(key), maxKeyBytes)
+	for end < len(key) && end > maxKeyBytes-utf8.UTFMax && !utf8.RuneStart(key[end]) {
+		end--
+	}
+	k.Bytes = append([]byte{}, key[:end]...)
+	k.Length = len(key)
+}
+
+func (k *Key) addPartition(partition int32) {
+	switch {
+	case slices.Contains(k.Partitions, partition):
+	case len(k.Partitions) == maxKeyPartitions:
+		k.IsInMore = true
+	default:
+		k.Partitions = append(k.Partitions, partition)
+	}
+}
+
+func (k *Key) isSplit() bool { return len(k.Partitions) > 1 }
+
+// MarshalJSON implements [json.Marshaler]. As in the JSON of a record, only a key that is not UTF-8 is in base64.
+func (k Key) MarshalJSON() ([]byte, error) {
+	out := struct {
+		Text       *string `json:"text,omitempty"`
+		Base64     []byte  `json:"base64,omitempty"`
+		Length     int     `json:"length"`
+		Partitions []int32 `json:"partitions"`
+		IsInMore   bool    `json:"inMorePartitions,omitempty"`
+	}{Length: k.Length, Partitions: k.Partitions, IsInMore: k.IsInMore}
+	if utf8.Valid(k.Bytes) {
+		out.Text = new(string(k.Bytes))
+	} else {
+		out.Base64 = k.Bytes
+	}
+	return json.Marshal(out)
+}
