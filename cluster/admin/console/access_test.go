@@ -66,6 +66,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		"GET /topics/{topic}/record":   {"/topics/orders/record?partition=2&offset=39", []string{"key119"}},
 		"GET /topics/{topic}/download": {"/topics/orders/download?partition=2&offset=39&part=key", []string{"key119"}},
 		"GET /topics/{topic}/export":   {"/topics/orders/export?format=CSV", []string{"key119"}},
+		"GET /topics/{topic}/analysis": {"/topics/orders/analysis", []string{"commits nothing"}},
 		"GET /schemas":                 {"/schemas", []string{"orders-value"}},
 		"GET /schema":                  {fmt.Sprint("/schema?id=", order.ID), []string{"city", "orders-value"}},
 		"GET /subject":                 {"/subject?name=orders-value", []string{"city", "hasCity", hostileSubject}},
@@ -92,7 +93,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		method, path, _ := strings.Cut(route, " ")
 		p, ok := probes[route]
 		if method == http.MethodPost {
-			path = strings.Replace(path, "{kind}", "create-topic", 1)
+			path = strings.NewReplacer("{kind}", "create-topic", "{topic}", "orders").Replace(path)
 			if r := stranger.do(path, values()); r.path != "/login" {
 				t.Errorf("%s without a login leads to %s, want /login", route, r.path)
 			}
@@ -121,7 +122,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 			}
 		}
 		users := map[string]*user{"nobody": nobody, "a stranger": stranger}
-		if slices.Contains(p.secrets, "key119") {
+		if slices.Contains(p.secrets, "key119") || strings.HasSuffix(route, "/analysis") {
 			users["a user who may only describe the topic"] = viewer
 		}
 		for name, u := range users {

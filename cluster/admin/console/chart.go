@@ -3,6 +3,8 @@ package console
 import (
 	"fmt"
 	"math"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -83,5 +85,36 @@ func roundUp(x float64) float64 {
 
 func (c chart) withLink(l link) chart {
 	c.Link = l
+	return c
+}
+
+// barChart has bars side by side, in a box of chartWidth by chartHeight.
+type barChart struct {
+	Title, Top  string
+	Left, Right string // the labels of the edges
+	Bars        []bar
+}
+
+type bar struct{ X, Y, Width, Height, Label string }
+
+// newBarChart draws a bar for each count, of which there must be one at least. If there are more than the
+// box has room for, a bar shows the highest of some neighbors.
+func newBarChart(title string, counts []int64, name func(i int) string) barChart {
+	const maxBars = chartWidth / 2
+	top := roundUp(float64(slices.Max(counts)))
+	c := barChart{Title: title, Top: formatAmount(top), Left: name(0), Right: name(len(counts) - 1)}
+	perBar := (len(counts) + maxBars - 1) / maxBars
+	room := chartWidth * float64(perBar) / float64(len(counts))
+	format := func(x float64) string { return strconv.FormatFloat(x, 'f', 1, 64) }
+	for first := 0; first < len(counts); first += perBar {
+		neighbors := counts[first:min(first+perBar, len(counts))]
+		count := slices.Max(neighbors)
+		height := chartHeight * float64(count) / top
+		if count > 0 {
+			height = max(height, 1) // a single large record must be visible
+		}
+		label := name(first+slices.Index(neighbors, count)) + ": " + formatCount(count)
+		c.Bars = append(c.Bars, bar{format(room * (float64(first/perBar) + 0.1)), format(chartHeight - height), format(0.8 * room), format(height), label})
+	}
 	return c
 }

@@ -91,8 +91,8 @@ type Console struct {
 	signOns  signOns
 	peers    *http.Transport // to Options.Peers; nil: there are none
 
-	pages, reads, searches, exports, measurements turns
-	configured                                    *subjects.Client // of Options.Registry; nil: there is none
+	pages, reads, searches, exports, analyses, measurements turns
+	configured                                              *subjects.Client // of Options.Registry; nil: there is none
 }
 
 // New returns a console. It fails only if the options of the registry are wrong.
@@ -120,7 +120,7 @@ func New(o Options) (*Console, error) {
 	}
 	c := &Console{
 		opts: o, configured: configured, pages: make(turns, maxPages), reads: make(turns, maxReads), searches: make(turns, maxSearches),
-		exports: make(turns, maxExports), measurements: make(turns, 1), logins: loginLimits{running: make(turns, maxLogins)},
+		exports: make(turns, maxExports), analyses: make(turns, maxSearches), measurements: make(turns, 1), logins: loginLimits{running: make(turns, maxLogins)},
 	}
 	c.signOns = signOns{key: rand.Text(), running: make(turns, maxSignOns)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -136,39 +136,41 @@ func New(o Options) (*Console, error) {
 
 // pageRoutes has the routes that show something.
 var pageRoutes = map[string]func(*visit){
-	"GET /{$}":                     overviewPage,
-	"GET /topics":                  topicsPage,
-	"GET /topics/{topic}":          topicPage,
-	"GET /topics/{topic}/records":  recordsPage,
-	"GET /topics/{topic}/record":   recordPage,
-	"GET /topics/{topic}/download": downloadRecord,
-	"GET /topics/{topic}/export":   exportRecords,
-	"GET /schemas":                 schemasPage,
-	"GET /schema":                  schemaPage,
-	"GET /subject":                 subjectPage,
-	"GET /subject/diff":            diffPage,
-	"GET /subject/check":           checkPage,
-	"POST /subject/check":          checkPage,
-	"GET /groups":                  groupsPage,
-	"GET /group":                   groupPage,
-	"GET /dead-letters":            deadLettersPage,
-	"GET /clients":                 clientsPage,
-	"GET /client":                  clientPage,
-	"GET /brokers":                 brokersPage,
-	"GET /broker":                  brokerPage,
-	"GET /connect":                 connectPage,
-	"GET /connector":               connectorPage,
-	"GET /security":                securityPage,
-	"GET /transactions":            transactionsPage,
-	"GET /mirrors":                 mirrorsPage,
-	"GET /mirror":                  mirrorPage,
-	"GET /backup":                  backupPage,
-	"GET /switch":                  switchCluster,
-	"POST /measure":                measureNodes,
-	"GET /change/{kind}":           changeForm,
-	"POST /change/{kind}":          reviewChange,
-	"GET /review":                  reviewPage,
-	"POST /apply":                  applyChange,
+	"GET /{$}":                      overviewPage,
+	"GET /topics":                   topicsPage,
+	"GET /topics/{topic}":           topicPage,
+	"GET /topics/{topic}/records":   recordsPage,
+	"GET /topics/{topic}/record":    recordPage,
+	"GET /topics/{topic}/download":  downloadRecord,
+	"GET /topics/{topic}/export":    exportRecords,
+	"GET /topics/{topic}/analysis":  analysisPage,
+	"POST /topics/{topic}/analysis": beginAnalysis,
+	"GET /schemas":                  schemasPage,
+	"GET /schema":                   schemaPage,
+	"GET /subject":                  subjectPage,
+	"GET /subject/diff":             diffPage,
+	"GET /subject/check":            checkPage,
+	"POST /subject/check":           checkPage,
+	"GET /groups":                   groupsPage,
+	"GET /group":                    groupPage,
+	"GET /dead-letters":             deadLettersPage,
+	"GET /clients":                  clientsPage,
+	"GET /client":                   clientPage,
+	"GET /brokers":                  brokersPage,
+	"GET /broker":                   brokerPage,
+	"GET /connect":                  connectPage,
+	"GET /connector":                connectorPage,
+	"GET /security":                 securityPage,
+	"GET /transactions":             transactionsPage,
+	"GET /mirrors":                  mirrorsPage,
+	"GET /mirror":                   mirrorPage,
+	"GET /backup":                   backupPage,
+	"GET /switch":                   switchCluster,
+	"POST /measure":                 measureNodes,
+	"GET /change/{kind}":            changeForm,
+	"POST /change/{kind}":           reviewChange,
+	"GET /review":                   reviewPage,
+	"POST /apply":                   applyChange,
 }
 
 func (c *Console) newHandler() http.Handler {

@@ -60,6 +60,7 @@ type content struct {
 	Facts     []fact
 	Problems  []operate.Problem
 	Charts    []chart
+	Bars      []barChart
 	Table     *table
 	Records   *recordList
 	Opened    *openedRecord

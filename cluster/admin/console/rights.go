@@ -21,6 +21,7 @@ var pageGrants = map[string]string{
 	"GET /topics/{topic}/record":   readGrant,
 	"GET /topics/{topic}/download": readGrant,
 	"GET /topics/{topic}/export":   readGrant,
+	"GET /topics/{topic}/analysis": readGrant,
 	"GET /schemas":                 readGrant,
 	"GET /schema":                  readGrant,
 	"GET /subject":                 readGrant,

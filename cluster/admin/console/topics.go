@@ -152,7 +152,7 @@ func topicsPage(v *visit) {
 // newTopicPage returns a page with the title and tabs of the URL's topic.
 func (v *visit) newTopicPage(tab string) (p *page, topic string) {
 	topic = v.r.PathValue("topic")
-	p = &page{Section: "Topics", Title: topic, Tabs: []link{{Text: "Topic", URL: topicURL(topic)}, {Text: "Records", URL: topicURL(topic) + "/records"}}}
+	p = &page{Section: "Topics", Title: topic, Tabs: []link{{Text: "Topic", URL: topicURL(topic)}, {Text: "Records", URL: topicURL(topic) + "/records"}, {Text: "Analysis", URL: analysisURL(topic)}}}
 	for i := range p.Tabs {
 		if p.Tabs[i].Text == tab {
 			p.Tabs[i].Style = "current"
