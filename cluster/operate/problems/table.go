@@ -219,7 +219,7 @@ var Table = []Row{
 		Threshold: below(0.05), Metric: named("kraftgo_log_directory_free_bytes"),
 		Alert: Alert{"KraftgoDiskFull", `METRIC{JOB} / kraftgo_log_directory_size_bytes{JOB} THRESHOLD`, "1m", "critical",
 			"the disk of {{ $labels.directory }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left",
-			"Delete old records of the largest topics that are not tiered; the dashboard shows the sizes: 'kraftgo topic trim TOPIC --until -7d --execute'. Tiered topics need a working backup: 'kraftgo bucket status'."}},
+			"Delete old records of the largest topics that are not tiered; the dashboard shows the sizes: 'kraftgo topic trim TOPIC --until -7d --yes'. Tiered topics need a working backup: 'kraftgo bucket status'."}},
 	{Name: OnlyAlert, Section: disks, Meaning: AsAbove,
 		Threshold: below(0.15), Metric: named("kraftgo_log_directory_free_bytes"),
 		Alert: Alert{"KraftgoDiskFillsUp", `METRIC{JOB} / kraftgo_log_directory_size_bytes{JOB} THRESHOLD`, "10m", "warning",

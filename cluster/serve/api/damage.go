@@ -35,7 +35,7 @@ func describeDamage(p wire.TopicPartition, damages []disk.Damage) string {
 			text = fmt.Sprintf("records from offset %d to %d are damaged on this broker (%v), and cannot be repaired yet (%v). If a replica that is down has them, start it. If none has, the coordinator goes on without them, but refuses the offsets and transactional ids whose last records were there. 'kraftgo group reset' gives such a group new offsets. To go on with the older state of all, stop the node and run 'kraftgo storage repair'",
 				d.From, d.To-1, d.Err, d.RepairError)
 		} else if d.RepairError != nil {
-			text = fmt.Sprintf("records from offset %d to %d are damaged on this broker (%v), and cannot be repaired yet (%v). If no other replica with these records comes back, there are two ways to go on. To let one group skip the records, run 'kraftgo group reset GROUP --topic %s --partition %d --to offset:%d --execute'. To let all consumers skip them, stop the node and run 'kraftgo storage repair'",
+			text = fmt.Sprintf("records from offset %d to %d are damaged on this broker (%v), and cannot be repaired yet (%v). If no other replica with these records comes back, there are two ways to go on. To let one group skip the records, run 'kraftgo group reset GROUP --topic %s --partition %d --to offset:%d --yes'. To let all consumers skip them, stop the node and run 'kraftgo storage repair'",
 				d.From, d.To-1, d.Err, d.RepairError, escape.Word(p.Topic), p.Partition, d.To)
 		}
 		texts = append(texts, text)

@@ -21,7 +21,7 @@ func TestResetOfAMisspeltGroupHasANote(t *testing.T) {
 			t.Errorf("%s in %s: exit %d, %q; want 0 and %q", c.group, c.topic, code, stderr, c.want)
 		}
 	}
-	if _, stderr, _ := sh.Run("", "group", "reset", "new", "--from-group", "billing"); !strings.Contains(stderr, "group new does not exist") {
-		t.Errorf("got %q, want the note without --execute too", stderr)
+	if _, stderr, _ := sh.Run("", "group", "reset", "new", "--from-group", "billing"); !strings.Contains(stderr, "group new does not exist, and --yes creates it\nnothing was changed; --yes sets") {
+		t.Errorf("got %q, want the note in a preview too, and hints at --yes", stderr)
 	}
 }

@@ -70,7 +70,7 @@ func groupReset(c *cli.Context) error {
 			}
 		})
 		if err == nil && !c.Bool("execute") {
-			fmt.Fprintln(c.App.ErrWriter, "nothing was changed; --execute sets the new offsets")
+			fmt.Fprintln(c.App.ErrWriter, "nothing was changed; --yes sets the new offsets")
 		}
 		return err
 	})
@@ -86,7 +86,7 @@ func noteNewGroup(c *cli.Context, s *connection.Session, group string, changes [
 	if exists || err != nil { // the reset does not need the list of groups
 		return
 	}
-	note := fmt.Sprintf("note: group %s does not exist, and --execute creates it", escape.Name(group))
+	note := fmt.Sprintf("note: group %s does not exist, and --yes creates it", escape.Name(group))
 	if c.Bool("execute") {
 		note = fmt.Sprintf("note: group %s does not exist, and is created", escape.Name(group))
 	}

@@ -25,7 +25,7 @@ func TestSpellingsOfOtherToolsWork(t *testing.T) {
 		{"group seek g --to-offset 2 --topics t --dry-run", "t 1 3 2"},
 		{"group seek g --to-earliest --execute", "t 1 3 0"},
 		{"group export g", "t,1,0"},
-		{"topic trim t -p 1 --offset 1", "t 1 0 1"},
+		{"topic trim t -p 1 --offset 1", "t 1 0 1 nothing was deleted; --yes deletes"},
 		{"security user create u --password-file " + commandtest.WritePrivate(t, t.TempDir(), "u", "a long password"), ""},
 		{"acl add u read topic t", "User:u may read topic t"},
 		{"schema compatibility FULL", "FULL"},
@@ -45,7 +45,8 @@ func TestDoubtfulSpellingsNameWhatToType(t *testing.T) {
 	sh.StartBroker(t, nil)
 	const allow = "acl add --allow-principal User:a --operation Read "
 	for _, c := range [][2]string{
-		{"group seek g;h --to start --profile p", "kraftgo group reset \"g;h\" --to start --profile p --all-topics --execute"},
+		{"group seek g;h --to start --profile p", "kraftgo group reset \"g;h\" --to start --profile p --all-topics --yes"},
+		{"topic trim-prefix t", "--until offset:N --yes"},
 		{"group reset g --all-topics --to-earliest --to end", "--to-earliest and --to: give only one"},
 		{"group reset g --to-earliest=false", "takes no value"},
 		{"group reset g --to-datetime 2026-12-20T10:00:00.000", "time zone"},

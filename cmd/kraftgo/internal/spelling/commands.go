@@ -28,7 +28,7 @@ const revokeAdvice = "'kraftgo acl revoke' removes a rule, with the words that h
 var commandAdvice = map[string]string{
 	"topic add-partitions": "'kraftgo topic alter --partitions N' takes the number that a topic is to have, and not the number to add",
 	"topic alter-config":   "use 'kraftgo topic alter --config KEY=VALUE'",
-	"topic trim-prefix":    "use 'kraftgo topic trim --until offset:N --execute'",
+	"topic trim-prefix":    "use 'kraftgo topic trim --until offset:N --yes'",
 	"acl delete":           revokeAdvice,
 	"acl remove":           revokeAdvice,
 	"bucket create":        "a cluster with a bucket backs itself up; 'kraftgo bucket mark' keeps a restore point under a name",
@@ -101,7 +101,7 @@ func (l *line) adaptSeek() error {
 	if l.has("execute", "yes", "dry-run") || !l.has("to", "shift", "from-group", "from-file") || l.hasUnknownFlag() {
 		return nil
 	}
-	return fmt.Errorf("nothing was changed; add --dry-run to see the new offsets, or set them with: %s", l.with(flag{name: "execute"}))
+	return fmt.Errorf("nothing was changed; add --dry-run to see the new offsets, or set them with: %s", l.with(flag{name: "yes"}))
 }
 
 // checkCompatibility refuses a line that may mean the check of a schema, or has a subcommand of

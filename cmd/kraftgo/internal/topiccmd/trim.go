@@ -69,7 +69,7 @@ func topicTrim(c *cli.Context) error {
 			}
 		})
 		if err == nil && !c.Bool("execute") {
-			fmt.Fprintln(c.App.ErrWriter, "nothing was deleted; --execute deletes the records")
+			fmt.Fprintln(c.App.ErrWriter, "nothing was deleted; --yes deletes the records")
 		}
 		return err
 	})
