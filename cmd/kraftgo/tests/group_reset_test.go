@@ -25,3 +25,30 @@ func TestResetOfAMisspeltGroupHasANote(t *testing.T) {
 		t.Errorf("got %q, want the note in a preview too, and hints at --yes", stderr)
 	}
 }
+
+func TestCommandsTakePartitionsInBothSpellings(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Must(t, "", "topic", "create", "pay", "ship", "--partitions", "3")
+	sh.Ends(t, 0, "a\nb\n", "produce pay -p 2")
+	for _, c := range [][2]string{
+		{"group reset g --topic pay -p 2 --to end --yes", "pay,2,2\n"},
+		{"group reset g --topic pay:2 --shift -1 --yes", "pay,2,1\n"},
+		{"group reset g --topic ship:1 --topic pay:0 --topic ship:1,2 --to start --yes", "pay,0,0\npay,2,1\nship,1,0\nship,2,0\n"},
+		{"group delete g --topic ship -p 1,2", "pay,0,0\npay,2,1\n"},
+	} {
+		sh.Ends(t, 0, "", c[0])
+		if got := sh.Must(t, "", "group", "export", "g"); got != c[1] {
+			t.Fatalf("after %s the offsets are %q, want %q", c[0], got, c[1])
+		}
+	}
+	sh.Ends(t, 0, "", "group reset g --topic pay:2 --topic pay --to end", "NEW pay 0 0 0 pay 1 - 0 pay 2 1 2 nothing")
+	sh.Ends(t, 0, "", "topic trim pay:2 --until end", "NEW START pay 2 0 2 nothing")
+	sh.Ends(t, 1, "", "group reset g --topic pay:2 -p 1 --to end", "in only one of them")
+	sh.Ends(t, 1, "", "group reset g --topic pay: --to end", "want a topic")
+	sh.Ends(t, 2, "", "group reset g --topic pay:3 --to end", "no partition 3")
+	sh.Ends(t, 1, "", "group delete g -p 0", "of which topic?")
+	sh.Ends(t, 1, "", "group dead-letters g -p -1", "--partition -1: want a number")
+	sh.Ends(t, 1, "", "group resend g -p -1", "--partition -1: want a number")
+}

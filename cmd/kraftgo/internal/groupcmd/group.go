@@ -55,7 +55,7 @@ func Command() *cli.Command {
 					&cli.Int64Flag{Name: "shift", Usage: "move the offsets forward by `N` records, or back if N is negative"},
 					&cli.StringFlag{Name: "from-group", Usage: "take the offsets of `GROUP`"},
 					&cli.StringFlag{Name: "from-file", Usage: "take the offsets in `FILE`; - is the standard input"},
-					cmdline.RepeatedFlag("topic", "move the offsets in `TOPIC`"),
+					cmdline.RepeatedFlag("topic", "move the offsets in `TOPIC`, or in TOPIC:PARTITION,..."),
 					&cli.BoolFlag{Name: "all-topics", Usage: "move the offsets in all topics in which the group has committed offsets"},
 					&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N`; may be repeated"},
 					&cli.BoolFlag{Name: "share", Usage: "if the group does not exist, create a share group"},
@@ -74,7 +74,9 @@ func Command() *cli.Command {
 				Description: cmdline.Example("  kraftgo group delete billing\n  kraftgo group delete billing --topic old --topic orders:0,1") +
 					"\n\nWith --topic, the group keeps its other offsets, as with --delete-offsets of Kafka's kafka-consumer-groups. No member may\n" +
 					"subscribe to the topic. A share group must have no members, and takes no partitions.",
-				Flags:  connection.Flags(cmdline.RepeatedFlag("topic", "delete only the offsets in `TOPIC`, or in TOPIC:PARTITION,...")),
+				Flags: connection.Flags(
+					cmdline.RepeatedFlag("topic", "delete only the offsets in `TOPIC`, or in TOPIC:PARTITION,..."),
+					&cli.IntSliceFlag{Name: "partition", Usage: "with --topic, only partition `N`; may be repeated"}),
 				Action: groupDelete,
 			},
 			groupKickCommand(), deadLettersCommand(), resendCommand(),
@@ -303,6 +305,9 @@ func groupDelete(c *cli.Context) error {
 	groups, err := cmdline.ReadNames(c, "group", 1, 0)
 	if err != nil {
 		return err
+	}
+	if c.IsSet("partition") && !c.IsSet("topic") { // the whole group must not be deleted instead
+		return errors.New("--partition of which topic? Give --topic TOPIC")
 	}
 	connection.NoteDefaultProfile(c)
 	if c.IsSet("topic") {

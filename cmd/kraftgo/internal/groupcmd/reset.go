@@ -1,9 +1,9 @@
 package groupcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +30,11 @@ func groupReset(c *cli.Context) error {
 	if err := output.CheckFormat(c); err != nil {
 		return err
 	}
-	reset, err := readReset(c, groups[0])
+	choices, err := cmdline.ReadTopicChoices(c)
+	if err != nil {
+		return err
+	}
+	reset, err := readReset(c, groups[0], choices)
 	if err != nil {
 		return err
 	}
@@ -46,7 +50,7 @@ func groupReset(c *cli.Context) error {
 		if isShare {
 			apply, oldHead = s.Cluster.ResetShareOffsets, "START"
 		}
-		changes, err := s.Cluster.PlanOffsetReset(s.Ctx, groups[0], reset)
+		changes, err := planReset(s, groups[0], reset, choices)
 		if err != nil {
 			return err
 		}
@@ -74,6 +78,28 @@ func groupReset(c *cli.Context) error {
 		}
 		return err
 	})
+}
+
+// planReset plans a reset of all its topics at once, unless they have partitions of their own.
+func planReset(s *connection.Session, group string, reset operate.OffsetReset, choices []cmdline.TopicChoice) ([]operate.OffsetChange, error) {
+	if !slices.ContainsFunc(choices, func(t cmdline.TopicChoice) bool { return !slices.Equal(t.Partitions, reset.Partitions) }) {
+		return s.Cluster.PlanOffsetReset(s.Ctx, group, reset)
+	}
+	changes := []operate.OffsetChange{}
+	for _, choice := range choices {
+		reset.Topics, reset.Partitions = []string{choice.Topic}, choice.Partitions
+		planned, err := s.Cluster.PlanOffsetReset(s.Ctx, group, reset)
+		if err != nil {
+			return nil, err
+		}
+		changes = append(changes, planned...)
+	}
+	// Two choices may have the same partition.
+	compare := func(a, b operate.OffsetChange) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	}
+	slices.SortStableFunc(changes, compare)
+	return slices.CompactFunc(changes, func(a, b operate.OffsetChange) bool { return compare(a, b) == 0 }), nil
 }
 
 // noteNewGroup says that a reset creates its group. That is how a new consumer gets its start, but
@@ -111,7 +137,7 @@ func noteShareReset(c *cli.Context, s *connection.Session, group string, changes
 }
 
 // readReset returns what the flags say about the reset of a group.
-func readReset(c *cli.Context, group string) (r operate.OffsetReset, err error) {
+func readReset(c *cli.Context, group string, choices []cmdline.TopicChoice) (r operate.OffsetReset, err error) {
 	var given []string
 	for _, name := range resetSources {
 		if c.IsSet(name) {
@@ -125,15 +151,13 @@ func readReset(c *cli.Context, group string) (r operate.OffsetReset, err error) 
 	default:
 		return r, fmt.Errorf("%s: give only one of them", strings.Join(given, " and "))
 	}
-	r.Topics = cmdline.RepeatedValues(c, "topic")
+	for _, choice := range choices {
+		r.Topics = append(r.Topics, choice.Topic)
+	}
 	if c.Bool("all-topics") && len(r.Topics) > 0 {
 		return r, errors.New("--all-topics and --topic: give only one of them")
 	}
-	for _, n := range c.IntSlice("partition") {
-		// A number that does not fit into 32 bits is replaced by the smallest or the largest number
-		// that fits. No topic has a partition with this number, so the reset is refused.
-		r.Partitions = append(r.Partitions, int32(min(max(n, math.MinInt32), math.MaxInt32)))
-	}
+	r.Partitions = cmdline.ReadPartitions(c)
 	// With --from-file or --from-group, the file or the other group has offsets for certain topics.
 	// The reset concerns these topics. So the user has to name topics only if --partition is set.
 	if needsTopics := c.IsSet("to") || c.IsSet("shift") || len(r.Partitions) > 0; needsTopics && len(r.Topics) == 0 && !c.Bool("all-topics") {

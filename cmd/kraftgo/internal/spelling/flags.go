@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 )
 
@@ -29,10 +31,10 @@ var flagRules = map[string]map[string]rule{
 	"topic alter":    {"p": renamed("partitions"), "r": renamed("replicas")},
 	"topic list":     {"r": fixed(flag{name: "regex"}), "i": fixed(flag{name: "internal"})},
 	"topic describe": {"p": fixed()}, // the partitions are always printed
-	"topic trim":     {"p": split("partition"), "partitions": split("partition"), "o": position("until"), "offset": position("until")},
-	"produce":        {"p": renamed("partition"), "k": renamed("key"), "z": renamed("compression")},
+	"topic trim":     {"partitions": split("partition"), "o": position("until"), "offset": position("until")},
+	"produce":        {"k": renamed("key"), "z": renamed("compression")},
 	"consume": {
-		"p": split("partition"), "partitions": split("partition"), "n": renamed("count"), "num": renamed("count"),
+		"partitions": split("partition"), "n": renamed("count"), "num": renamed("count"),
 		"o": {takesValue: true, translate: translateOffset}, "offset": {takesValue: true, translate: translateOffset},
 		"g": renamed("group"), "f": renamed("format"), "r": fixed(flag{name: "regex"}),
 	},
@@ -54,6 +56,14 @@ func (l line) ruleFor(name string) rule {
 	}
 	if r, ok := flagRules[l.name][name]; ok {
 		return r
+	}
+	if name == "p" { // short for --partition in every command that has that flag
+		switch cmdline.FindFlag(l.own, "partition").(type) {
+		case *cli.IntSliceFlag:
+			return split("partition")
+		case *cli.IntFlag:
+			return renamed("partition")
+		}
 	}
 	return flagRules[""][name]
 }

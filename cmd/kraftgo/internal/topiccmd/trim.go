@@ -3,7 +3,6 @@ package topiccmd
 import (
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -16,7 +15,7 @@ import (
 
 func trimCommand() *cli.Command {
 	return &cli.Command{
-		Name: "trim", Usage: "delete the first records of a topic; without --yes show which", UsageText: "kraftgo topic trim NAME --until PLACE [--yes] [flags]",
+		Name: "trim", Usage: "delete the first records of a topic; without --yes show which", UsageText: "kraftgo topic trim NAME[:PARTITION] --until PLACE [--yes] [flags]",
 		Description: cmdline.Example("  kraftgo topic trim orders --until -7d\n  kraftgo topic trim orders --partition 3 --until offset:1200 --yes\n  kraftgo topic trim orders --until end --yes") +
 			"\n\nPLACE is end (the topic is empty then), offset:N or a time. The record at that position is kept." +
 			"\nOnly whole segments are deleted from disk, so a trim within the first one frees no space.",
@@ -45,15 +44,13 @@ func topicTrim(c *cli.Context) error {
 		return fmt.Errorf("--until %w", err)
 	}
 	cmdline.NoteLocalTime(c, "until", c.String("until"))
-	var partitions []int32
-	for _, n := range c.IntSlice("partition") {
-		// A number that does not fit into 32 bits becomes the nearest one that does. No topic has
-		// such a partition, so PlanTrim refuses the number, and no wrong partition is trimmed.
-		partitions = append(partitions, int32(min(max(n, math.MinInt32), math.MaxInt32)))
+	choice, err := cmdline.ReadTopicChoice(c, topics[0])
+	if err != nil {
+		return err
 	}
 	connection.NoteDefaultProfile(c)
 	return connection.WithSession(c, func(s *connection.Session) error {
-		steps, err := s.Cluster.PlanTrim(s.Ctx, topics[0], until, partitions)
+		steps, err := s.Cluster.PlanTrim(s.Ctx, choice.Topic, until, choice.Partitions)
 		if err != nil {
 			return err
 		}
