@@ -66,6 +66,8 @@ func groupReset(c *cli.Context) error {
 			if err := apply(s.Ctx, groups[0], changes); err != nil {
 				return err
 			}
+		} else if members, _ := s.Cluster.FindMembers(s.Ctx, groups[0]); len(members) > 0 { // a new group is an error there
+			output.PrintNote(c, "warning: the group has %s, and can be reset only without any. %s", plural.Count(len(members), "member"), operate.HowToEmptyGroup(groups[0]))
 		}
 		err = output.PrintData(c, changes, func(t *output.Table) {
 			t.AddRow("TOPIC", "PARTITION", oldHead, "NEW")
@@ -122,7 +124,7 @@ func noteNewGroup(c *cli.Context, s *connection.Session, group string, changes [
 	fmt.Fprintln(c.App.ErrWriter, note)
 }
 
-// noteShareReset says what the reset of a share group gives up, and whether it would be refused.
+// noteShareReset says what the reset of a share group gives up.
 func noteShareReset(c *cli.Context, s *connection.Session, group string, changes []operate.OffsetChange) {
 	isReset := map[operate.TopicPartition]bool{}
 	for _, m := range changes {
@@ -130,9 +132,6 @@ func noteShareReset(c *cli.Context, s *connection.Session, group string, changes
 	}
 	if n, _ := s.Cluster.PendingLetters(s.Ctx, group, func(p operate.TopicPartition) bool { return isReset[p] }); n > 0 {
 		output.PrintNote(c, "warning: a reset gives up %s that could not be written", plural.Count(int(n), "dead letter"))
-	}
-	if described, _ := s.Cluster.DescribeMembers(s.Ctx, operate.Group{Group: group, Type: operate.ShareGroup}); len(described.Members) > 0 && !c.Bool("execute") {
-		output.PrintNote(c, "warning: the group has %s, and can be reset only without any", plural.Count(len(described.Members), "member"))
 	}
 }
 
