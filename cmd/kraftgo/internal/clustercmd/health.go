@@ -1,10 +1,10 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"reflect"
 	"strings"
 	"time"
@@ -18,7 +18,6 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 const healthHelp = `Example:
@@ -205,6 +204,37 @@ func followHealth(ctx context.Context, c *cli.Context, report func(healthReport)
 	}
 }
 
+// waitProgressInterval is the least time after which --wait prints a known problem again.
+const waitProgressInterval = 30 * time.Second
+
+// waitReasons chooses the problems that --wait prints. After a restart the text of the first one
+// differs in nearly every report: its counts fall, or it alternates with another problem.
+type waitReasons struct {
+	printed  map[waitReason]bool
+	lastText string
+	lastAt   time.Time
+}
+
+type waitReason struct {
+	kind   operate.ProblemKind
+	broker int32
+}
+
+// admit reports whether to print a problem: at once if it is new, and otherwise only as progress.
+func (w *waitReasons) admit(p problemReport, now time.Time) bool {
+	reason := waitReason{p.Kind, *cmp.Or(p.Broker, new(operate.NoBroker))}
+	isProgress := p.Text != w.lastText && now.Sub(w.lastAt) >= waitProgressInterval
+	if w.printed[reason] && !isProgress {
+		return false
+	}
+	if w.printed == nil {
+		w.printed = map[waitReason]bool{}
+	}
+	w.printed[reason] = true
+	w.lastText, w.lastAt = p.Text, now
+	return true
+}
+
 // waitForHealth returns when the cluster is well. After the limit it prints the problems that are
 // left, and returns an error. With the limit 0, it waits for as long as it takes.
 func waitForHealth(c *cli.Context, limit time.Duration) error {
@@ -214,9 +244,10 @@ func waitForHealth(c *cli.Context, limit time.Duration) error {
 	}
 	defer cancel()
 	var last healthReport
+	var reasons waitReasons
 	err := followHealth(ctx, c, func(r healthReport) bool {
-		if !r.Healthy && (len(last.Problems) == 0 || last.Problems[0] != r.Problems[0]) {
-			fmt.Fprintf(c.App.ErrWriter, "waiting, because %s\n", escape.Line(r.Problems[0]))
+		if !r.Healthy && reasons.admit(r.Details[0], time.Now()) {
+			output.PrintNote(c, "waiting, because %s", r.Details[0].Text)
 		}
 		last = r
 		return !r.Healthy
