@@ -48,8 +48,7 @@ func (m *Metrics) RecordHistory(ctx context.Context) {
 		m.history.add(time.Now(), m.clientTraffic(), m.observer.byKey[message.KeyProduce].measured.Load(), lags)
 		// Not at the start, when groups are still loading: scrapes would get that result too.
 		if i%samplesPerLag == samplesPerLag-1 {
-			all, _ := m.lags()
-			lags = largestLags(all)
+			lags = largestLags(m.allLags())
 		}
 		if !backoff.Sleep(ctx, time.Until(time.Now().Truncate(sampleInterval).Add(sampleInterval))) {
 			return
@@ -73,6 +72,16 @@ func (m *Metrics) clientTraffic() (sum [3]int64) {
 		}
 	}
 	return sum
+}
+
+// allLags returns the lags of the groups that this broker coordinates. Share groups commit no
+// offsets, so the monitor of lags does not have them.
+func (m *Metrics) allLags() (all []lag.Lag) {
+	for _, s := range m.shares() {
+		all = append(all, lag.Lag{Group: s.Group, Topic: s.Topic, Records: s.lag()})
+	}
+	committed, _ := m.lags()
+	return append(all, committed...)
 }
 
 func largestLags(all []lag.Lag) (out []lag.Lag) {

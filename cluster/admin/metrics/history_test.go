@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -28,5 +29,19 @@ func TestHistoryHasTheLastHourAndHidesLagsOfOthers(t *testing.T) {
 	}
 	if got := m.History(func(string, string) bool { return true })[0][5]; got != 900 {
 		t.Errorf("the largest lag is %v for a client with all rights, want 900", got)
+	}
+}
+
+func TestTheLargestLagMayBeThatOfAShareGroup(t *testing.T) {
+	billing := lag.Lag{Group: "billing", Topic: "orders", Records: 7}
+	m := &Metrics{
+		lags: func() ([]lag.Lag, time.Duration) { return []lag.Lag{billing}, 0 },
+		shares: func() []ShareStats {
+			return []ShareStats{{Group: "workers", Topic: "jobs", Waiting: 900, Delayed: 5, InFlight: 20, Dead: 8, DeadPending: 3}}
+		},
+	}
+	want := []lag.Lag{{Group: "workers", Topic: "jobs", Records: 923}, billing}
+	if got := largestLags(m.allLags()); !slices.Equal(got, want) {
+		t.Errorf("the largest lags are %v, want %v", got, want)
 	}
 }

@@ -34,6 +34,7 @@ type Metrics struct {
 	history history
 	traffic trafficMetrics // set by AddPartitionMetrics
 	lags    lagCollector   // set by AddLagMetrics
+	shares  shareCollector // set by AddShareMetrics
 
 	bounds atomic.Pointer[bounds.Ledger] // set by LimitSeries
 }

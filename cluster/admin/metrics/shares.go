@@ -3,6 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/storage/backlog"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
@@ -21,9 +22,15 @@ type ShareStats struct {
 	IsComplete bool
 }
 
+// lag returns the number of unfinished records, as 'kraftgo group describe' counts them.
+func (s ShareStats) lag() int64 {
+	return share.Counts{Waiting: s.Waiting, InFlight: s.InFlight, DeadPending: s.DeadPending}.Lag()
+}
+
 // AddShareMetrics adds the metrics of the share groups that this broker coordinates.
 func (m *Metrics) AddShareMetrics(stats func() []ShareStats) {
-	m.Registry.MustRegister(shareCollector(stats))
+	m.shares = stats
+	m.Registry.MustRegister(m.shares)
 }
 
 type shareCollector func() []ShareStats
