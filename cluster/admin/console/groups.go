@@ -187,6 +187,10 @@ func (v *visit) groupSettings(ctx context.Context, g operate.Group) (*content, e
 func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*content, error) {
 	lag := d.Lag()
 	records, behind := v.watch.noteGroup(d, true)
+	oldest := "Age of the oldest unread record"
+	if d.Type == operate.ShareGroup { // a record counts until it is finished, also after its delivery
+		oldest = "Age of the oldest unfinished record"
+	}
 	c := &content{
 		Facts: []fact{
 			{Label: "State", Value: d.State, Hint: string(d.Type) + " group", Tone: groupState(d.State).Tone},
@@ -194,7 +198,7 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 			{Label: "Partitions", Value: formatCount(int64(len(d.Offsets))), Hint: "assigned or with an offset"},
 			{Label: "Coordinator", Value: "broker " + itoa(d.Coordinator), URL: brokerURL(itoa(d.Coordinator))},
 		},
-		Charts: []chart{newChart("Lag in records, since your first visit", records, formatAmount), newChart("Age of the oldest unread record", behind, formatMillis)},
+		Charts: []chart{newChart("Lag in records, since your first visit", records, formatAmount), newChart(oldest, behind, formatMillis)},
 	}
 	if d.Type == operate.ShareGroup {
 		addShareSummary(c, d)

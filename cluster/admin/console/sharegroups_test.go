@@ -19,7 +19,7 @@ func TestShareGroupsAreShownResetAndDeleted(t *testing.T) {
 	page := withQuery("/group", "name", hostileShare)
 	u.want("/groups", "Behind Waiting In flight Dead", hostileShare+" share Empty jobs 0 1 ", " 1 0 1", " - - -")
 	u.want("/topics/jobs", hostileShare+" share Empty 1")
-	if r := u.want(page, "Waiting 1 ", "In flight 0 ", "Dead 1 see the dead letters", "jobs 0 1 3 1 1 0 1 "); len(r.find(`href="(/dead-letters)\?`)) != 1 {
+	if r := u.want(page, "oldest unfinished record", "Waiting 1 ", "In flight 0 ", "Dead 1 see the dead letters", "jobs 0 1 3 1 1 0 1 "); len(r.find(`href="(/dead-letters)\?`)) != 1 {
 		t.Errorf("the page has no link to the dead letters: %s", r.body)
 	}
 
