@@ -112,7 +112,7 @@ func (c *Client) CompareReplicas(ctx context.Context, o CompareOptions) ([]Repli
 				case !slices.Contains(p.ISR, id):
 					out[i].Unread = append(out[i].Unread, UnreadReplica{id, "it is not in sync"})
 				default:
-					readers = append(readers, &replicaReader{broker: id, source: brokerReplica{c, id, at, s.Topics[p.Topic].ID}, patience: replicaPatience})
+					readers = append(readers, &replicaReader{broker: id, source: brokerReplica{c, id, at, s.Topics[p.Topic].ID, fetchCommitted}, patience: replicaPatience})
 				}
 			}
 			if err := out[i].compare(ctx, readers, maxSuspectKeys); err != nil {

@@ -3,12 +3,14 @@ package operate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // FindMembers returns the members of a group that have the given member ids or instance ids, or all
@@ -34,9 +36,14 @@ func (c *Client) FindMembers(ctx context.Context, group string, names ...string)
 	return slices.DeleteFunc(d.Members, func(m GroupMember) bool { return len(names) > 0 && !slices.ContainsFunc(names, m.hasName) }), nil
 }
 
-// HowToEmptyGroup returns the advice for a change that needs a group without members. A kick alone
+// MembersWarning returns the warning for the preview of a change of offsets that members would block.
+func MembersWarning(group string, members int) string {
+	return fmt.Sprintf("the group has %s, and can be reset only without any. %s", plural.Count(members, "member"), howToEmptyGroup(group))
+}
+
+// howToEmptyGroup returns the advice for a change that needs a group without members. A kick alone
 // does not help against a restart loop, and a stop alone leaves the sessions of crashed consumers.
-func HowToEmptyGroup(group string) string {
+func howToEmptyGroup(group string) string {
 	return "Stop its consumers, and whatever restarts them. One that has crashed stays a member until its session expires, or until 'kraftgo group kick " + escape.Argument(group, "--all") + "'"
 }
 

@@ -131,13 +131,7 @@ func (c *Client) addUncommitted(ctx context.Context, partitions []GroupPartition
 
 // addBehindMillis sets the field BehindMillis of partitions. It needs the Lag that addLag sets.
 func (c *Client) addBehindMillis(ctx context.Context, partitions []GroupPartition) error {
-	searches := map[partitionOffset]*unreadSearch{}
-	for _, p := range partitions {
-		if p.Lag != nil && *p.Lag > 0 && p.End != nil && !p.hasReportedAge() {
-			from := partitionOffset{TopicPartition{p.Topic, p.Partition}, *p.Committed}
-			searches[from] = &unreadSearch{backlog.Search{Next: wire.Offset(from.offset)}, from, wire.Offset(*p.End)}
-		}
-	}
+	searches := newUnreadSearches(partitions)
 	if err := c.searchUnread(ctx, searches); err != nil {
 		return err
 	}
@@ -154,6 +148,18 @@ func (c *Client) addBehindMillis(ctx context.Context, partitions []GroupPartitio
 		}
 	}
 	return nil
+}
+
+// newUnreadSearches returns a search for each partition that has a lag of unknown age.
+func newUnreadSearches(partitions []GroupPartition) map[partitionOffset]*unreadSearch {
+	searches := map[partitionOffset]*unreadSearch{}
+	for _, p := range partitions {
+		if p.Lag != nil && *p.Lag > 0 && p.End != nil && !p.hasReportedAge() {
+			from := partitionOffset{TopicPartition{p.Topic, p.Partition}, *p.Committed}
+			searches[from] = &unreadSearch{backlog.Search{Next: wire.Offset(from.offset)}, from, wire.Offset(*p.End)}
+		}
+	}
+	return searches
 }
 
 // hasReportedAge reports whether BehindMillis comes from the coordinator of a share group.

@@ -314,6 +314,10 @@ func (c *Client) ResetOffsets(ctx context.Context, group string, changes []Offse
 			return refuse("group %s has members (%d): stop them first, or remove them with 'kraftgo group kick'", group, len(d.Members))
 		}
 	}
+	return c.commitOffsets(ctx, group, changes)
+}
+
+func (c *Client) commitOffsets(ctx context.Context, group string, changes []OffsetChange) error {
 	offsets := kadm.Offsets{}
 	for _, o := range changes {
 		offsets.AddOffset(o.Topic, o.Partition, o.New, -1)

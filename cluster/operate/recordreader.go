@@ -21,7 +21,11 @@ const (
 )
 
 // newRecordReader returns a RecordReader for one goroutine. Calls with rising offsets share fetches.
-func (c *Client) newRecordReader() RecordReader {
+func (c *Client) newRecordReader() RecordReader { return c.newRecordReaderAt(fetchCommitted) }
+
+// newRecordReaderAt is newRecordReader for an isolation level. With fetchUncommitted, the reader also
+// visits the records of aborted and open transactions, and end may be the high watermark.
+func (c *Client) newRecordReaderAt(isolation int8) RecordReader {
 	type idleReader struct {
 		*replicaReader
 		from int64 // it has dropped the records below this offset
@@ -35,7 +39,7 @@ func (c *Client) newRecordReader() RecordReader {
 		delete(idle, at)
 		for lookups := 0; from < end; {
 			if r == nil {
-				if r, err = c.openLeader(ctx, at); err != nil {
+				if r, err = c.openLeader(ctx, at, isolation); err != nil {
 					return err
 				}
 				lookups++
@@ -67,7 +71,7 @@ func (c *Client) newRecordReader() RecordReader {
 }
 
 // openLeader returns a reader for the replica that leads a partition now.
-func (c *Client) openLeader(ctx context.Context, at TopicPartition) (*replicaReader, error) {
+func (c *Client) openLeader(ctx context.Context, at TopicPartition, isolation int8) (*replicaReader, error) {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	topic, err := c.Topic(ctx, at.Topic)
@@ -78,5 +82,5 @@ func (c *Client) openLeader(ctx context.Context, at TopicPartition) (*replicaRea
 	if !ok || p.Leader < 0 {
 		return nil, WrapError("read "+at.logName(), kerr.LeaderNotAvailable)
 	}
-	return &replicaReader{broker: p.Leader, source: brokerReplica{c, p.Leader, at, topic.ID}, patience: responseTimeout}, nil
+	return &replicaReader{broker: p.Leader, source: brokerReplica{c, p.Leader, at, topic.ID, isolation}, patience: responseTimeout}, nil
 }

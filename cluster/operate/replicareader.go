@@ -25,7 +25,7 @@ const (
 
 // replicaSource answers requests for one replica of a partition.
 type replicaSource interface {
-	// fetch sends a read_committed Fetch. The error code of the partition is returned as the error.
+	// fetch sends a Fetch. The error code of the partition is returned as the error.
 	fetch(ctx context.Context, offset int64, maxBytes int32) (*kmsg.FetchResponseTopicPartition, error)
 	logStart(ctx context.Context) (int64, error)
 }
@@ -36,6 +36,9 @@ type brokerReplica struct {
 	broker  int32
 	at      TopicPartition
 	topicID [16]byte
+	// isolation is fetchCommitted or fetchUncommitted. A response to the latter lists no aborted
+	// transactions, so a replicaReader returns their records too.
+	isolation int8
 }
 
 func (b brokerReplica) fetch(ctx context.Context, offset int64, maxBytes int32) (*kmsg.FetchResponseTopicPartition, error) {
@@ -45,7 +48,7 @@ func (b brokerReplica) fetch(ctx context.Context, offset int64, maxBytes int32) 
 	topic.Topic, topic.TopicID, topic.Partitions = b.at.Topic, b.topicID, []kmsg.FetchRequestTopicPartition{partition}
 	for {
 		request := kmsg.NewPtrFetchRequest()
-		request.ReplicaID, request.SessionEpoch, request.IsolationLevel, request.MaxBytes = -1, -1, 1, maxBytes
+		request.ReplicaID, request.SessionEpoch, request.IsolationLevel, request.MaxBytes = -1, -1, b.isolation, maxBytes
 		request.Topics = []kmsg.FetchRequestTopic{topic}
 		attempt, cancel := context.WithTimeout(ctx, RequestTimeout)
 		response, err := requestTo[*kmsg.FetchResponse](attempt, b.client, b.broker, request)

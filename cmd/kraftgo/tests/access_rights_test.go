@@ -67,7 +67,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		"topic compare TOPIC", "topic analyze TOPIC", "topic copy SOURCE TARGET", "topic copy SOURCE TARGET --group GROUP",
 		"group describe GROUP", "group export GROUP", "group reset GROUP --topic TOPIC --to start --execute", "group delete GROUP", "group delete GROUP --topic TOPIC:0",
 		"consume TOPIC --from start --count 1 --share TARGET", "group dead-letters GROUP", "group resend GROUP --to-topic TARGET --yes",
-		"txn describe ID", "client list", "client describe kraftgo",
+		"group skip GROUP TOPIC:0 --yes", "txn describe ID", "client list", "client describe kraftgo",
 		"config get topic TOPIC", "config get brokers", "config diff topic TOPIC topic TOPIC",
 		"config set topic TOPIC retention.ms=100000", "config set brokers log.retention.ms=100000000", "config unset topic TOPIC retention.ms",
 		"mirror create TARGET --from FROM --topics none", "mirror list --format json", "mirror status MIRROR", "mirror alter MIRROR --rate 1MB", "mirror pause MIRROR", "mirror resume MIRROR",
@@ -98,6 +98,9 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 			if strings.Contains(line, "MARK") {
 				sh.Must(t, "", "bucket", "mark", name)
 				names = append(names, "MARK", name)
+			}
+			if strings.HasPrefix(line, "group skip") {
+				sh.Must(t, "poison\n", "produce", name)
 			}
 			if line == "topic undelete TOPIC" {
 				sh.Must(t, "", "topic", "delete", name)

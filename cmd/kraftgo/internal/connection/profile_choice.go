@@ -107,6 +107,19 @@ func findProfile(c *cli.Context) (profiles ProfileStore, name string, isDefault 
 	return profiles, name, true, err
 }
 
+// GivenFlags returns the flags of the command line that choose the cluster and the user, escaped for a
+// shell. A suggested command that lacked them would change another cluster.
+func GivenFlags(c *cli.Context) (flags []string) {
+	words, _ := c.App.Metadata[CommandWords].([]string)
+	given := cmdline.FlagsInWords(words, c.Command.Flags)
+	for _, name := range []string{"bootstrap-server", "command-config", "profile"} {
+		if given[name] {
+			flags = append(flags, "--"+name+" "+escape.Word(c.String(name)))
+		}
+	}
+	return flags
+}
+
 // NoteDefaultProfile prints which cluster a command is about to change, if the user has not named
 // the cluster.
 func NoteDefaultProfile(c *cli.Context) {

@@ -79,7 +79,7 @@ func Command() *cli.Command {
 					&cli.IntSliceFlag{Name: "partition", Usage: "with --topic, only partition `N`; may be repeated"}),
 				Action: groupDelete,
 			},
-			groupKickCommand(), deadLettersCommand(), resendCommand(),
+			skipCommand(), groupKickCommand(), deadLettersCommand(), resendCommand(),
 		},
 	}
 }

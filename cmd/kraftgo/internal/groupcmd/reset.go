@@ -67,7 +67,7 @@ func groupReset(c *cli.Context) error {
 				return err
 			}
 		} else if members, _ := s.Cluster.FindMembers(s.Ctx, groups[0]); len(members) > 0 { // a new group is an error there
-			output.PrintNote(c, "warning: the group has %s, and can be reset only without any. %s", plural.Count(len(members), "member"), operate.HowToEmptyGroup(groups[0]))
+			output.PrintNote(c, "warning: %s", operate.MembersWarning(groups[0], len(members)))
 		}
 		err = output.PrintData(c, changes, func(t *output.Table) {
 			t.AddRow("TOPIC", "PARTITION", oldHead, "NEW")

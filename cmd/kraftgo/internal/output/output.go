@@ -118,6 +118,18 @@ func Quote(b []byte) string {
 	return strconv.Quote(string(b))
 }
 
+// QuoteBeginning is Quote for at most limit bytes. Three dots stand for the rest.
+func QuoteBeginning(b []byte, limit int) string {
+	if len(b) <= limit {
+		return Quote(b)
+	}
+	end := limit
+	for end > limit-(utf8.UTFMax-1) && !utf8.RuneStart(b[end]) {
+		end--
+	}
+	return Quote(b[:end]) + "..."
+}
+
 // ErrorText returns the text of an error for a terminal. Joined errors keep their own lines, but a
 // line end in a word of the command line does not begin one.
 func ErrorText(err error, args []string) string {

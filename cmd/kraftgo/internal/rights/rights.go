@@ -89,6 +89,7 @@ var Needed = map[string][]neededRight{
 	"group describe":     {{grant: "describe group GROUP"}, {grant: "describe topic TOPIC"}},
 	"group export":       {{grant: "describe group GROUP"}, {grant: "describe topic TOPIC"}},
 	"group reset":        {{grant: "read group GROUP"}, {grant: "read topic TOPIC"}},
+	"group skip":         {{grant: "read group GROUP"}, {grant: "read topic TOPIC"}},
 	"group delete":       {{grant: "delete group GROUP"}, {"read topic TOPIC", withFlag("topic")}},
 	"group dead-letters": {{grant: "describe,describe-configs group GROUP"}, {grant: "read topic LETTERS"}, {grant: "read topic ORIGIN"}},
 	"group resend":       {{grant: "describe,describe-configs group GROUP"}, {grant: "read topic LETTERS"}, {grant: "read topic ORIGIN"}, {grant: "write topic TARGET"}},
@@ -202,6 +203,8 @@ func grantNamesOf(c *cli.Context, command string) syntax.GrantNames {
 		names["SOURCE"], names["TARGET"] = first, rest
 	case command == "group kick":
 		names["GROUP"] = first
+	case command == "group skip":
+		names["GROUP"], names["TOPIC"] = first, topicsOf(slices.Concat(rest, flag("topic")))
 	case command == "group reset" || command == "group delete":
 		names["GROUP"], names["TOPIC"] = arguments, topicsOf(cmdline.RepeatedValues(c, "topic"))
 	case family == "group":

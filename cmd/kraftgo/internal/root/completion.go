@@ -85,7 +85,7 @@ var flagValues = map[string][]string{
 // topics, groups, transactional ids, mirrors, subjects, shells, pages of the manual or profiles.
 var argumentKinds = map[string]string{
 	"topic describe": "topic", "topic alter": "topic", "topic delete": "topic", "topic copy": "topic", "topic compare": "topic", "topic trim": "topic", "topic elect": "topic", "produce": "topic", "consume": "topic",
-	"group describe": "group", "group reset": "group", "group delete": "group", "group export": "group", "group dead-letters": "group", "group resend": "group",
+	"group describe": "group", "group reset": "group", "group skip": "group", "group delete": "group", "group export": "group", "group dead-letters": "group", "group resend": "group",
 	"completion": "shell", "manual": "page",
 	"bench produce": "topic", "bench consume": "topic", "bench latency": "topic",
 	"txn describe": "transactional-id", "txn abort": "transactional-id", "txn hanging": "topic",

@@ -19,6 +19,7 @@ func applyFlagConventions(list []*cli.Command) {
 		return cmdline.FindCommand(cmdline.FindCommand(list, parent).Subcommands, name)
 	}
 	addDryRun(find("group", "reset"), "execute")
+	addDryRun(find("group", "skip"), "yes")
 	addDryRun(find("group", "resend"), "yes")
 	addDryRun(find("topic", "trim"), "execute")
 	output.AddOut(find("group", "export"), output.WritePublicFile)

@@ -36,7 +36,7 @@ func TestDryRunRefusesFlagsThatAct(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	for _, line := range []string{
-		"group reset g --yes", "group reset g --execute", "group resend g --yes", "topic trim t --yes", "storage repair d --yes",
+		"group reset g --yes", "group reset g --execute", "group skip g --yes", "group resend g --yes", "topic trim t --yes", "storage repair d --yes",
 		"cluster recover --yes", "cluster recover --undo", "cluster recover --follow r",
 	} {
 		sh.Fails(t, 1, "--dry-run changes nothing", append(strings.Fields(line), "--dry-run")...)

@@ -1,0 +1,261 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/storage/backlog"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
+)
+
+// SkipQuery says at which record a consumer group is stuck.
+type SkipQuery struct {
+	Topic     string // "": the only topic in which the group has records to read
+	Partition *int32 // nil: the only such partition
+	// Offset is the record's offset; nil: the next record that a read_committed consumer gets. The
+	// record of a given offset may also be in an aborted or open transaction.
+	Offset *int64
+}
+
+// Skip is the plan to move a group's committed offset behind one record. New is Offset + 1.
+type Skip struct {
+	Group string `json:"group"`
+	OffsetChange
+	Offset int64 `json:"offset"` // of the record
+	// Before counts the records from the committed offset up to Offset, which are skipped too.
+	// It leaves out the aborted ones, which only a read_uncommitted consumer gets.
+	Before  int64 `json:"before"`
+	Aborted int64 `json:"aborted"`
+	// IsEstimate says that not all these records were read. Before is then an upper bound.
+	IsEstimate bool `json:"estimated"`
+	Members    int  `json:"members"` // any member blocks the change
+	// Record is nil if the user may not read the topic. Offset may then have no record.
+	Record *kgo.Record `json:"-"`
+
+	logStart int64
+}
+
+// ErrGroupHasMembers is the reason why [Client.SkipRecord] refuses a group that is not empty.
+var ErrGroupHasMembers = errors.New("its offsets can change only while it has no members")
+
+// PlanSkip finds the record at which a consumer group is stuck. It changes nothing:
+// [Client.SkipRecord] carries out the plan.
+func (c *Client) PlanSkip(ctx context.Context, group string, q SkipQuery) (Skip, error) {
+	groups, err := c.DescribeGroups(ctx, group)
+	if err != nil {
+		return Skip{}, err
+	}
+	if groups[0].Type == ShareGroup {
+		return Skip{}, refuse("group %s is a share group, and needs no skip: the broker gives up a record after share.delivery.count.limit failed deliveries. "+
+			"With errors.deadletterqueue.topic.name it writes a dead letter, which 'kraftgo group dead-letters %s' shows; see 'kraftgo manual queues'", escape.Name(group), escape.Argument(group))
+	}
+	p, err := c.findStuckPartition(ctx, groups[0], q)
+	if err != nil {
+		return Skip{}, err
+	}
+	s := Skip{Group: group, OffsetChange: OffsetChange{Topic: p.Topic, Partition: p.Partition, Committed: p.Committed}, Members: len(groups[0].Members)}
+	if q.Offset != nil && *q.Offset < *p.Committed {
+		return Skip{}, s.refusePassed(*q.Offset, *p.Committed)
+	}
+	bounds, err := c.findLogBounds(ctx, s.at())
+	if err != nil {
+		return Skip{}, err
+	}
+	from := max(*p.Committed, bounds.start)
+	s.logStart = bounds.start
+	s.Offset = *cmp.Or(q.Offset, &from)
+	switch {
+	case from >= bounds.end:
+		return Skip{}, refuse("group %s has no lag in %s: there is no record to skip", escape.Name(group), s.at())
+	case s.Offset < bounds.start || s.Offset >= bounds.end:
+		return Skip{}, refuse("%s has no offset %d: its offsets are %d to %d", s.at(), s.Offset, bounds.start, bounds.end-1)
+	}
+
+	r := skipReader{at: s.at(), logBounds: bounds, committed: c.newRecordReader(), uncommitted: c.newRecordReaderAt(fetchUncommitted)}
+	if q.Offset != nil {
+		s.Record, err = r.recordAt(ctx, s.Offset)
+	} else {
+		s.Record, err = r.nextRecord(ctx, from)
+	}
+	switch {
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		s.Before, s.IsEstimate = s.Offset-from, true
+	case err != nil:
+		return Skip{}, err
+	default:
+		s.Offset = s.Record.Offset
+		if err := r.countPassed(ctx, from, &s); err != nil {
+			return Skip{}, err
+		}
+	}
+	s.New = s.Offset + 1
+	return s, nil
+}
+
+func (s Skip) at() TopicPartition { return TopicPartition{s.Topic, s.Partition} }
+
+func (s Skip) refusePassed(offset, committed int64) error {
+	return refuse("group %s is already past offset %d of %s: it has committed %d. Nothing was skipped", escape.Name(s.Group), offset, s.at(), committed)
+}
+
+// Warnings returns what a user should know before the plan is carried out, other than its Members.
+func (s Skip) Warnings() []string {
+	warnings := []string{}
+	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+	if s.Record == nil {
+		add("this user may not read topic %s, so the record is not shown, and offset %d may have none. The skip itself needs that permission too", s.Topic, s.Offset)
+	}
+	if *s.Committed < s.logStart {
+		add("the committed offset %d is below the log start %d, so a consumer begins where its auto.offset.reset says", *s.Committed, s.logStart)
+	}
+	if s.Before > 0 {
+		add("%s. The group has not committed %s, and may not have processed %[2]s", s.DescribeBefore(), plural.Pick(s.Before, "it", "them"))
+	}
+	if s.Aborted > 0 {
+		add("the skip also passes %s. A consumer with isolation.level=read_uncommitted, the default in Java, gets aborted records, and may be stuck at one: then name its offset",
+			plural.Count(s.Aborted, "aborted record"))
+	}
+	return warnings
+}
+
+// DescribeBefore says how many other records the plan skips.
+func (s Skip) DescribeBefore() string {
+	count := plural.Count(s.Before, "record")
+	if s.IsEstimate {
+		count = "up to " + count
+	}
+	return fmt.Sprintf("the skip also drops %s before offset %d", count, s.Offset)
+}
+
+// CommandLine returns the arguments and flags of the 'kraftgo group skip' that carries out the plan. They
+// pin the record and the count, so that the command skips no others, whenever it runs.
+func (s Skip) CommandLine() (arguments, flags []string) {
+	flags = []string{fmt.Sprint("--offset ", s.Offset)}
+	if s.Before > 0 {
+		flags = append(flags, fmt.Sprint("--max-records ", s.Before+1))
+	}
+	return []string{s.Group, s.at().String()}, append(flags, "--yes")
+}
+
+// SkipRecord commits the new offset of a plan. It refuses if the group has members, or has moved
+// since the plan, other than towards the record. So it may be called again, and much later.
+func (c *Client) SkipRecord(ctx context.Context, s Skip) error {
+	if s.Record == nil { // the plan is a guess, and a commit needs the same permission
+		return WrapError("read "+s.at().logName(), kerr.TopicAuthorizationFailed)
+	}
+	// The members come first: one that leaves may commit until then.
+	members, err := c.FindMembers(ctx, s.Group)
+	if err != nil {
+		return err
+	}
+	offsets, err := c.committedOffsets(ctx, s.Group)
+	if err != nil {
+		return err
+	}
+	blocked := refuse("group %s is in use, and %w. %s", escape.Name(s.Group), ErrGroupHasMembers, howToEmptyGroup(s.Group))
+	switch now, ok := offsets.Lookup(s.Topic, s.Partition); {
+	case now.Err != nil:
+		return WrapError("look up the offsets of group "+s.Group, now.Err)
+	case !ok || now.At < *s.Committed:
+		return refuse("the offset of group %s in %s was moved back or deleted meanwhile. Nothing was skipped; preview the skip again", escape.Name(s.Group), s.at())
+	case now.At > s.Offset:
+		return s.refusePassed(s.Offset, now.At)
+	case len(members) > 0:
+		return blocked
+	}
+	err = c.commitOffsets(ctx, s.Group, []OffsetChange{s.OffsetChange})
+	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) { // a member has just joined
+		return blocked
+	}
+	return err
+}
+
+// findStuckPartition returns the only partition of a query in which a group has records to read, or
+// the only one in which it has an offset.
+func (c *Client) findStuckPartition(ctx context.Context, g GroupDescription, q SkipQuery) (GroupPartition, error) {
+	where := ""
+	if q.Topic != "" {
+		var partitions []int32
+		where = " in " + q.Topic
+		if q.Partition != nil {
+			partitions = []int32{*q.Partition}
+			where = " in " + TopicPartition{q.Topic, *q.Partition}.String()
+		}
+		if err := c.checkPartitions(ctx, []string{q.Topic}, partitions); err != nil {
+			return GroupPartition{}, err
+		}
+	}
+	chosen := slices.DeleteFunc(g.Offsets, func(p GroupPartition) bool {
+		return p.Committed == nil || q.Topic != "" && p.Topic != q.Topic || q.Partition != nil && p.Partition != *q.Partition
+	})
+	if len(chosen) == 0 {
+		return GroupPartition{}, refuse("group %s has no committed offset%s, so its place is not known. 'kraftgo group reset' with --to offset:N sets the offset at which it goes on",
+			escape.Name(g.Group), cmp.Or(where, c.ifRestricted(ctx, inVisibleTopics)))
+	}
+	if len(chosen) == 1 {
+		return chosen[0], nil
+	}
+	lagging, err := c.keepUnread(ctx, chosen)
+	switch {
+	case err != nil:
+		return GroupPartition{}, err
+	case len(lagging) == 0:
+		return GroupPartition{}, refuse("group %s has no lag%s: there is no record to skip", escape.Name(g.Group), where)
+	case len(lagging) == 1:
+		return lagging[0], nil
+	}
+	return GroupPartition{}, refuse("which partition? Group %s lags in %d: %s. Name the one in the consumer's error, as in 'kraftgo group skip %s'",
+		escape.Name(g.Group), len(lagging), listLagging(lagging), escape.Arguments([]string{g.Group, TopicPartition{lagging[0].Topic, lagging[0].Partition}.String()}))
+}
+
+// keepUnread drops the partitions that are known to have no unread record, and sets BehindMillis of the
+// others. The lag does not suffice: a transaction marker at the end counts for ever.
+func (c *Client) keepUnread(ctx context.Context, partitions []GroupPartition) (unread []GroupPartition, _ error) {
+	searches := newUnreadSearches(partitions)
+	if err := c.searchUnread(ctx, searches); err != nil {
+		return nil, err
+	}
+	for _, p := range partitions {
+		s := searches[partitionOffset{TopicPartition{p.Topic, p.Partition}, *p.Committed}]
+		if p.Lag == nil { // its leader does not answer, and it may be the stuck one
+			unread = append(unread, p)
+		} else if s != nil && s.Since(s.end) != backlog.CaughtUp {
+			p.setBehind(s.Since(s.end), time.Now())
+			unread = append(unread, p)
+		}
+	}
+	return unread, nil
+}
+
+// listLagging sorts partitions by the age of their unread records, and lists the first ones. A stuck
+// partition is likely the one that is furthest behind.
+func listLagging(partitions []GroupPartition) string {
+	const maxListed = 10
+	slices.SortStableFunc(partitions, func(a, b GroupPartition) int {
+		return cmp.Compare(*cmp.Or(b.BehindMillis, new(int64)), *cmp.Or(a.BehindMillis, new(int64)))
+	})
+	var texts []string
+	for _, p := range partitions[:min(len(partitions), maxListed)] {
+		text := fmt.Sprintf("%s (at offset %d", TopicPartition{p.Topic, p.Partition}, *p.Committed)
+		if p.Lag != nil {
+			text += fmt.Sprint(", lag ", *p.Lag)
+		}
+		if p.BehindMillis != nil {
+			text += ", " + FormatDuration((time.Duration(*p.BehindMillis) * time.Millisecond).Round(time.Second)) + " behind"
+		}
+		texts = append(texts, text+")")
+	}
+	if more := len(partitions) - maxListed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(texts, ", "), more)
+	}
+	return strings.Join(texts, ", ")
+}
