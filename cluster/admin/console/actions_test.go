@@ -133,6 +133,16 @@ func (w *world) groupActions() []action {
 			offsets, _ := w.admin.FetchOffsets(w.ctx, hostileGroup)
 			return offsets["orders"][0].At == 20
 		}},
+		{kind: "skip", page: withQuery("/group", "name", hostileGroup), form: values("offset", "22"), confirm: hostileGroup, isDone: func() bool {
+			offsets, _ := w.admin.FetchOffsets(w.ctx, hostileGroup)
+			return offsets["orders"][0].At == 23
+		}},
+		{kind: "delete-offsets", page: withQuery("/group", "name", hostileGroup), form: values("topic", "single"), confirm: hostileGroup,
+			prepare: func() { w.commit(hostileGroup, "single", 0) },
+			isDone: func() bool {
+				offsets, _ := w.admin.FetchOffsets(w.ctx, hostileGroup)
+				return len(offsets["single"]) == 0 && len(offsets["orders"]) == 1
+			}},
 		{kind: "alter-group", page: withQuery("/group", "name", hostileGroup), row: "consumer.session.timeout.ms", form: values("value", "50s"), needs: "kraftgo",
 			isDone: w.hasSetting(kmsg.ConfigResourceTypeGroupConfig, hostileGroup, "consumer.session.timeout.ms", "50000 group")},
 		{kind: "delete-group", page: withQuery("/group", "name", hostileGroup), confirm: hostileGroup, isDone: func() bool {

@@ -43,6 +43,8 @@ var changeKinds = map[string]changeKind{
 	"send-again":      {"Topics", "Resend a record of", "topic", sendAgainFields, planSendAgain, "read topic TOPIC; write topic TARGET"},
 	"register-schema": {"Schemas", "Register schema", "subject", registerFields, planRegister, "write topic TOPIC"},
 	"reset":           {"Groups", "Reset the offsets of", "group", resetFields, planReset, "read group GROUP; read topic TOPIC"},
+	"skip":            {"Groups", "Skip a record in", "group", skipFields, planSkip, "read group GROUP; read topic TOPIC"},
+	"delete-offsets":  {"Groups", "Delete offsets of", "group", deleteOffsetsFields, planDeleteOffsets, "delete group GROUP; read topic TOPIC"},
 	"kick":            {"Groups", "Remove members from", "group", nil, planKick, "read group GROUP"},
 	"delete-group":    {"Groups", "Delete group", "group", nil, planDeleteGroup, "delete group GROUP"},
 	"resend":          {"Groups", "Resend the dead letters of", "group", resendFields, planResend, "describe,describe-configs group GROUP; read topic LETTERS; read topic ORIGIN; write topic TARGET"},

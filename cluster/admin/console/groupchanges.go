@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -13,14 +16,31 @@ import (
 func resetFields(context.Context, *visit) ([]field, error) {
 	return []field{
 		{Name: "to", Label: "Reset to", Kind: "time", Hint: positionHint},
+		{Name: "shift", Label: "Or shift by", Example: "-100", Hint: "A number of records, with a minus to go back."},
 		{Name: "topic", Label: "Topic", Example: "all in which the group has offsets"},
 		{Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 	}, nil
 }
 
+// parseResetTarget returns where the form moves the offsets, and the flag that says the same.
+func parseResetTarget(form url.Values) (operate.OffsetReset, string, error) {
+	if strings.TrimSpace(form.Get("shift")) == "" {
+		to, word, err := parsePosition(form.Get("to"))
+		return operate.OffsetReset{To: &to}, flag("to", word), err
+	}
+	shift, err := strconv.ParseInt(strings.TrimSpace(form.Get("shift")), 10, 64)
+	switch {
+	case strings.TrimSpace(form.Get("to")) != "":
+		return operate.OffsetReset{}, "", errors.New("give either a position or a shift")
+	case err != nil || shift == 0:
+		return operate.OffsetReset{}, "", fmt.Errorf("shift: %q is not a whole number other than 0", form.Get("shift"))
+	}
+	return operate.OffsetReset{Shift: shift}, flag("shift", itoa(shift)), nil
+}
+
 func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	group := v.param("group")
-	to, word, err := parsePosition(form.Get("to"))
+	reset, target, err := parseResetTarget(form)
 	partitions, flags, partitionErr := parsePartition(form.Get("partition"))
 	if err = cmp.Or(err, partitionErr); err != nil {
 		return nil, err
@@ -29,7 +49,8 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	if err != nil {
 		return nil, err
 	}
-	reset, topics := operate.OffsetReset{To: &to, Partitions: partitions}, "--all-topics"
+	reset.Partitions = partitions
+	topics := "--all-topics"
 	if topic := strings.TrimSpace(form.Get("topic")); topic != "" {
 		reset.Topics, topics = []string{topic}, flag("topic", topic)
 	}
@@ -55,7 +76,7 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	}
 	c := &change{
 		summary: "The group's offsets will be replaced.", preview: t, button: "Reset offsets", confirm: group, Done: "The offsets of " + counted(len(changes), "partition") + " were reset.",
-		next: groupCell(group).URL, Command: v.command("group reset", []string{group}, append(flags, topics, flag("to", word), "--yes")...),
+		next: groupCell(group).URL, Command: v.command("group reset", []string{group}, append(flags, topics, target, "--yes")...),
 		apply: func(ctx context.Context) error { return v.cluster.ResetOffsets(ctx, group, changes) },
 	}
 	if isShare {
@@ -70,6 +91,60 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 		c.notes = []string{"The group has members. Stop them first, or the reset is refused."}
 	}
 	return c, err
+}
+
+// withOffsets returns a group with only those of its partitions in which it has an offset.
+func (s *session) withOffsets(ctx context.Context, group string) (operate.GroupDescription, error) {
+	g, err := s.findGroup(ctx, group)
+	if err != nil {
+		return operate.GroupDescription{}, err
+	}
+	d, err := s.cluster.DescribeGroup(ctx, g)
+	d.Offsets = slices.DeleteFunc(d.Offsets, func(p operate.GroupPartition) bool { return p.Committed == nil })
+	return d, err
+}
+
+func deleteOffsetsFields(ctx context.Context, v *visit) ([]field, error) {
+	d, err := v.withOffsets(ctx, v.param("group"))
+	var topics []string
+	for _, p := range d.Offsets {
+		topics = append(topics, p.Topic)
+	}
+	return []field{{Name: "topic", Label: "Topic", Options: slices.Compact(topics), Hint: "The group keeps its offsets in other topics."}}, err
+}
+
+func planDeleteOffsets(ctx context.Context, v *visit, form url.Values) (*change, error) {
+	group, topic := v.param("group"), strings.TrimSpace(form.Get("topic"))
+	d, err := v.withOffsets(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	head, setting, obstacle := "#Committed", "their auto.offset.reset", "Stop those that subscribe to the topic first, or the change is refused."
+	if d.Type == operate.ShareGroup {
+		head, setting, obstacle = "#Start", "its share.auto.offset.reset", "Stop them first, or the change is refused."
+	}
+	t := newTable("", "Topic", "#Partition", head, "#Lag")
+	for _, p := range d.Offsets {
+		if p.Topic == topic {
+			t.add(text(p.Topic), plainNumber(p.Partition), plainNumber(*p.Committed), optional(p.Lag, count))
+		}
+	}
+	if len(t.Rows) == 0 {
+		return nil, fmt.Errorf("the group has no offsets that you may see in topic %q", topic)
+	}
+	c := &change{
+		summary: "The group's offsets in this topic will be deleted. If its consumers read the topic again, they begin where " + setting + " says.",
+		preview: t, button: "Delete offsets", confirm: group, topics: []string{topic}, Done: "The offsets in topic " + topic + " were deleted.",
+		next: groupCell(group).URL, Command: v.command("group delete", []string{group}, flag("topic", topic)),
+		apply: func(ctx context.Context) error { return v.cluster.DeleteOffsets(ctx, group, topic) },
+	}
+	if len(t.Rows) == len(d.Offsets) && len(d.Members) == 0 { // a coordinator may delete a group that has nothing left
+		c.next = "/groups"
+	}
+	if len(d.Members) > 0 {
+		c.notes = []string{"The group has members. " + obstacle}
+	}
+	return c, nil
 }
 
 func planKick(ctx context.Context, v *visit, _ url.Values) (*change, error) {

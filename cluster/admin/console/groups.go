@@ -158,7 +158,7 @@ func groupPage(v *visit) {
 		Actions: []link{{"Reset offsets", changeURL("reset", "group", name), ""}, {"Delete", changeURL("delete-group", "group", name), "danger"}},
 		Parts: []*part{
 			{ID: "summary", IsBare: true, load: with(described, v.groupSummary)},
-			{ID: "partitions", Title: "Partitions", Filter: "partitions", load: with(described, groupPartitions)},
+			{ID: "partitions", Title: "Partitions", Filter: "partitions", Actions: []link{{"Delete offsets", changeURL("delete-offsets", "group", name), "danger"}}, load: with(described, groupPartitions)},
 			{ID: "members", Title: "Members", Actions: []link{{"Kick all", changeURL("kick", "group", name), "danger"}}, load: with(listed, v.groupMembers)},
 			{ID: "settings", Title: "Settings", IsStatic: true, load: with(listed, v.groupSettings)},
 		},
@@ -245,7 +245,9 @@ func groupPartitions(ctx context.Context, d operate.GroupDescription) (*content,
 	for _, p := range d.Offsets {
 		var next cell
 		if p.Lag != nil && *p.Lag > 0 {
-			next = links(link{Text: "Unread", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))})
+			next = links(
+				link{Text: "Unread", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))},
+				link{Text: "Skip a record", URL: changeURL("skip", "group", d.Group, "topic", p.Topic, "partition", itoa(p.Partition))})
 		}
 		t.add(topicCell(p.Topic), plainNumber(p.Partition), optional(p.Committed, plainNumber), optional(p.End, plainNumber), optional(p.Lag, count), optional(p.BehindMillis, age), text(clients[p.Owner]), next)
 	}

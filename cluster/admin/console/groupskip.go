@@ -1,0 +1,69 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/url"
+	"strings"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+)
+
+// maxSkipExcerpt is how many bytes of a key or value the review of a skip shows.
+const maxSkipExcerpt = 300
+
+func skipFields(context.Context, *visit) ([]field, error) {
+	return []field{{
+		Name: "offset", Label: "Offset of the record", Kind: "number", Example: "the group's next record",
+		Hint: "Consumers commit in batches, so theirs may be a later record than the next. Take the offset from their error.",
+	}}, nil
+}
+
+func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
+	group := v.param("group")
+	partition, err := parseNumber("partition", v.param("partition"), 0, math.MaxInt32)
+	if err != nil {
+		return nil, err
+	}
+	query := operate.SkipQuery{Topic: v.param("topic"), Partition: new(int32(partition))}
+	if typed := strings.TrimSpace(form.Get("offset")); typed != "" {
+		offset, err := parseNumber("offset", typed, 0, math.MaxInt64)
+		if err != nil {
+			return nil, err
+		}
+		query.Offset = &offset
+	}
+	plan, err := v.cluster.PlanSkip(ctx, group, query)
+	if err != nil {
+		return nil, err
+	}
+	warnings := plan.Warnings()
+	if plan.Members > 0 {
+		warnings = append(warnings, operate.MembersWarning(group, plan.Members))
+	}
+	record := operate.RecordPlace{Topic: plan.Topic, Partition: plan.Partition, Offset: plan.Offset}
+	arguments, flags := plan.CommandLine()
+	return &change{
+		summary: "The group will skip record " + record.String() + ", which stays in the topic. Its committed offset moves from " + itoa(*plan.Committed) + " to " + itoa(plan.New) + ".",
+		preview: skippedRecord(plan), notes: warningNotes(warnings), button: "Skip record", confirm: group, topics: []string{plan.Topic},
+		Done: "Record " + record.String() + " was skipped.", next: groupCell(group).URL, Command: v.command("group skip", arguments, flags...),
+		apply: func(ctx context.Context) error { return v.cluster.SkipRecord(ctx, plan) },
+	}, nil
+}
+
+// skippedRecord shows the bytes of the record without decoding them, which is what the consumer may
+// have failed at. It returns nil if the user may not read them.
+func skippedRecord(plan operate.Skip) *table {
+	r := plan.Record
+	if r == nil {
+		return nil
+	}
+	excerpt := func(data []byte) cell {
+		s := newSnippet(data, maxSkipExcerpt)
+		return cell{Text: s.Text, Tone: cmp.Or(s.Tone, "mono")}
+	}
+	t := newTable("", "#Offset", "Time", "Key", "Value", "#Size")
+	t.add(plainNumber(r.Offset), cell{Text: formatTime(r.Timestamp.UnixMilli()), IsTime: true}, excerpt(r.Key), excerpt(r.Value), text(formatBytes(float64(len(r.Key)+len(r.Value)))))
+	return t
+}
