@@ -95,10 +95,11 @@ func (a *analyzer) read(ctx context.Context, t *tally) error {
 		spans = append(spans, s)
 	}
 	done := int64(0)
-	progressAt := time.Now()
+	// The patience begins after a failure, since a broker that hangs makes the failure itself take long.
+	var failingSince time.Time
 	onProgress := func(offsets int64) {
 		done += offsets
-		progressAt = time.Now()
+		failingSince = time.Time{}
 		if a.Progress != nil {
 			a.Progress(done, t.report.Offsets)
 		}
@@ -108,7 +109,10 @@ func (a *analyzer) read(ctx context.Context, t *tally) error {
 			return err
 		}
 		spans = slices.DeleteFunc(spans, func(s *scan.Span) bool { return s.Next >= s.End })
-		if len(spans) == 0 || time.Since(progressAt) > readPatience {
+		if failingSince.IsZero() {
+			failingSince = time.Now()
+		}
+		if len(spans) == 0 || time.Since(failingSince) > readPatience {
 			break
 		}
 		if !backoff.Sleep(ctx, retryPause) {

@@ -29,7 +29,7 @@ const (
 	standardDeviations = 3
 )
 
-// hashKey stands for a key in the sketches. It has no seed, so a range always gives the same estimates.
+// hashKey stands for a key in the sketches. It has no seed, so that two runs sample the same keys.
 func hashKey(key []byte) uint64 { return xxhash.Sum64(key) }
 
 // keyTally counts keys in bounded memory.

@@ -169,11 +169,11 @@ func TestABatchThatExpandsTooFarIsNamed(t *testing.T) {
 
 func TestOddKeysAndTimesHaveJSON(t *testing.T) {
 	tally := emptyTally(t, 1)
-	for _, key := range []string{"", "\xff\x00", "x" + strings.Repeat("é", 100)} {
+	for _, key := range []string{"", "\xff\x00", "x" + strings.Repeat("\u00e9", 100)} {
 		tally.addRecord(&tally.report.Partitions[0], 0, 1_800_000_000_000_000, []byte(key), nil, 0)
 	}
 	text, err := json.Marshal(tally.mustFinish(t))
-	for _, want := range []string{`"text":"","length":0`, `"base64":"/wA="`, `é","length":201`, `"lastTime":null`, `"tombstones":3`} {
+	for _, want := range []string{`"text":"","length":0`, `"base64":"/wA="`, "\u00e9" + `","length":201`, `"lastTime":null`, `"tombstones":3`} {
 		if err != nil || !strings.Contains(string(text), want) {
 			t.Errorf("the JSON is %s (%v), want %s in it", text, err, want)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// javaPartitioner is made once, since that takes 8 µs. It has no state for keys that are not null.
+// javaPartitioner is made once, since that takes 8 microseconds. It has no state for keys that are not null.
 var javaPartitioner = kgo.StickyKeyPartitioner(nil).ForTopic("")
 
 // Partitioners has a function for each value of --partitioner. The function returns the partition

@@ -101,7 +101,7 @@ func (a *analyzed) write(c *kgo.Client, n int, record func(i int) *kgo.Record) {
 
 func (a *analyzed) analyze(from *operate.Position, progress func(done, total int64)) *analysis.Report {
 	a.Helper()
-	r, err := analysis.Analyze(a.Context(), a.client(), analysis.Options{Topic: a.topic, From: from, Progress: progress})
+	r, err := analysis.Analyze(a.Context(), a.client(kgo.RetryTimeout(3*time.Second)), analysis.Options{Topic: a.topic, From: from, Progress: progress})
 	a.must(err)
 	if problems := r.Problems(); problems != nil {
 		a.Fatalf("the analysis has problems: %v", problems)

@@ -163,7 +163,7 @@ func printPartitionShares(t *output.Table, r *analysis.Report) {
 		t.AddRow(p.Partition, p.Start, p.End, plural.Thousands(p.Records), analysis.Percent(float64(p.Records)/float64(r.Records)), operate.FormatBytes(p.Bytes))
 	}
 	if len(list) < len(r.Partitions) {
-		t.AddLine("These are the fullest of %d partitions; --format json has all.", len(r.Partitions))
+		t.AddLine("These are the fullest of %s; --format json has all.", plural.Count(len(r.Partitions), "partition"))
 	}
 }
 
