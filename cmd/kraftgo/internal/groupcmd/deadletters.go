@@ -121,18 +121,6 @@ type listedLetter struct {
 // maxCellBytes is how much of a key or value the table of dead letters shows.
 const maxCellBytes = 40
 
-// quoteBeginning is quote for at most maxCellBytes.
-func quoteBeginning(b []byte) string {
-	if len(b) <= maxCellBytes {
-		return output.Quote(b)
-	}
-	end := maxCellBytes
-	for end > maxCellBytes-3 && b[end]&0xc0 == 0x80 { // inside a character
-		end--
-	}
-	return output.Quote(b[:end]) + "..."
-}
-
 // findDeadLetters looks up the letters of a group, and keeps their topic for the advice after a denial.
 func findDeadLetters(c *cli.Context, s *connection.Session, group string, query operate.DeadLetterQuery) (operate.DeadLetters, error) {
 	letters, err := s.Cluster.FindDeadLetters(s.Ctx, group, query)
@@ -165,7 +153,7 @@ func groupDeadLetters(c *cli.Context) error {
 			if l.Record != nil && c.String("format") == "json" {
 				row.Content = asJSON(nil, l.Record)
 			} else if l.Record != nil {
-				row.key, row.value = quoteBeginning(l.Record.Key), quoteBeginning(l.Record.Value)
+				row.key, row.value = output.QuoteBeginning(l.Record.Key, maxCellBytes), output.QuoteBeginning(l.Record.Value, maxCellBytes)
 			}
 			row.Record = nil // the list may be long
 			list = append(list, row)
