@@ -40,6 +40,12 @@ func TestSearchFindsTheRightSection(t *testing.T) {
 		"OOM":                   "limits#running-out-of-memory-oom",
 		"disaster":              "backup#restore-a-cluster",
 		"point-in-time":         "backup#point-in-time-recovery",
+		"poison record":         "applications#a-stuck-consumer-and-its-poison-record",
+		"stuck consumer":        "applications#a-stuck-consumer-and-its-poison-record",
+		"hot partition":         "applications#a-hot-partition-or-a-hot-key",
+		"large messages":        "applications#large-messages",
+		"ordering":              "applications#broken-ordering-and-tombstones-that-delete-nothing",
+		"encryption at rest":    "security#encryption-at-rest",
 		"super users may do":    "security#authorization-acls",
 	} {
 		out := sh.Must(t, "", append([]string{"manual", "--search"}, strings.Fields(phrase)...)...)
