@@ -347,9 +347,10 @@ bench-clouddisk *ARGS: build
 bench-footprint *ARGS: build
     go run ./cmd/bench footprint -kraftgo bin/kraftgo {{ARGS}}
 
-# the controller of 10, 30 and 100 brokers with 2,000 partitions each, in simulated time (the last needs 20 GB)
+# 36 real nodes with 3,600 partitions; then the controller of 10, 30 and 100 brokers with 2,000 partitions each, in simulated time (the last needs 20 GB)
 [group('benchmarks')]
-bench-scale *BROKERS="10 30 100":
+bench-scale *BROKERS="10 30 100": build
+    go run ./cmd/bench scale -kraftgo bin/kraftgo
     for n in {{BROKERS}}; do SCALE_BROKERS=$n GOMEMLIMIT=18GiB go test ./cluster/tests/simnodes -count 1 -run 'TestScale$' -v -timeout 3h; done
 
 # what operators do with the packages, on this machine: containers, and a Debian with systemd (as root; needs buildah, debootstrap, systemd-nspawn, ip and kubernetes-validate)

@@ -138,8 +138,14 @@ func (f *failover) measureOnce(dir, name string, e outage) (gap time.Duration, v
 	if err != nil {
 		return 0, v, err
 	}
+	defer func() { err = errors.Join(err, b.stop()) }()
+	return f.measureOutage(b, "t", e, causeOutage)
+}
+
+// measureOutage is measureOnce for a running cluster, in which it creates the topic.
+func (f *failover) measureOutage(b *broker, topic string, e outage, causeOutage outageFunc) (gap time.Duration, v acked.Verdict, err error) {
 	undo := func() error { return nil }
-	defer func() { err = errors.Join(err, undo(), b.stop()) }()
+	defer func() { err = errors.Join(err, undo()) }()
 	seeds := strings.Split(b.addr, ",")
 	c, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(acked.RetryPause))
 	if err != nil {
@@ -148,12 +154,12 @@ func (f *failover) measureOnce(dir, name string, e outage) (gap time.Duration, v
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	if _, err := kadm.NewClient(c).CreateTopic(ctx, int32(f.partitions), 3, map[string]*string{"min.insync.replicas": kadm.StringPtr("2")}, "t"); err != nil {
+	if _, err := kadm.NewClient(c).CreateTopic(ctx, int32(f.partitions), 3, map[string]*string{"min.insync.replicas": kadm.StringPtr("2")}, topic); err != nil {
 		return 0, v, err
 	}
 	pause(2 * time.Second)
 	w, err := acked.Start(acked.Options{
-		Seeds: seeds, Topic: "t", Partitions: f.partitions, Rate: f.rate, ValueSize: 100,
+		Seeds: seeds, Topic: topic, Partitions: f.partitions, Rate: f.rate, ValueSize: 100,
 		ClientOptions: []kgo.Opt{kgo.ProduceRequestTimeout(produceTimeout), kgo.RequestTimeoutOverhead(responseTimeout)},
 	})
 	if err != nil {
@@ -165,7 +171,7 @@ func (f *failover) measureOnce(dir, name string, e outage) (gap time.Duration, v
 		return 0, v, err
 	}
 	if !e.controller {
-		victim = victim%3 + 1
+		victim = victim%int32(len(seeds)) + 1
 	}
 	before := time.Now()
 	if undo, err = causeOutage(victim); err != nil {

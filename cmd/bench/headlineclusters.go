@@ -47,7 +47,7 @@ func (h *headline) noteIdle(s side, b *broker) error {
 	share, _, err := measureIdle(b, idlePartitions, 3, h.scaled(45*time.Second), h.scaled(15*time.Second))
 	anonymous, anonymousErr := b.memory("Anonymous")
 	resident, residentErr := b.memory("Rss")
-	if err := errors.Join(err, anonymousErr, residentErr, checkIdlePartitions(b)); err != nil {
+	if err := errors.Join(err, anonymousErr, residentErr, checkIdlePartitions(b, idlePartitions)); err != nil {
 		return err
 	}
 	const label = "three idle brokers with 1,000 partitions: "
@@ -60,7 +60,7 @@ func (h *headline) noteIdle(s side, b *broker) error {
 
 // checkIdlePartitions returns an error unless all partitions are served, and have all replicas in
 // sync. A broker whose heap is too small would otherwise look frugal.
-func checkIdlePartitions(b *broker) error {
+func checkIdlePartitions(b *broker, partitions int) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(b.addr, ",")...))
 	if err != nil {
 		return err
@@ -75,8 +75,8 @@ func checkIdlePartitions(b *broker) error {
 	for _, p := range topics["idle"].Partitions {
 		inSync += len(p.ISR)
 	}
-	if err == nil && inSync != 3*idlePartitions {
-		err = fmt.Errorf("%d of %d replicas are in sync", inSync, 3*idlePartitions)
+	if err == nil && inSync != 3*partitions {
+		err = fmt.Errorf("%d of %d replicas are in sync", inSync, 3*partitions)
 	}
 	return errors.Join(err, endsErr, ends.Error())
 }

@@ -27,6 +27,7 @@
 //	bench sick -harmless         conditions under which no node may be set aside, and whether one was
 //	bench flood [-loads A,B]     careless clients against three small nodes: memory, health, and what other clients see
 //	bench idle [-partitions N]   CPU and memory of clusters that hold partitions to which nothing is written
+//	bench scale [-nodes N]       a large cluster of real nodes: its start, idle CPU and memory, and failovers
 //	bench sparse                 CPU and latency of a light load of Java clients, beside thousands of idle partitions
 //	bench growth                 how long one node takes with more and more topics, offsets, groups and members
 //	bench shares                 share groups: rate and CPU, the pause after a broker's death, and what groups and records in flight cost
@@ -63,14 +64,14 @@ import (
 
 func main() {
 	commands := map[string]func([]string) error{
-		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "growth": growthCommand,
+		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "scale": scaleCommand, "growth": growthCommand,
 		"shares": sharesCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand,
 		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "sick": sickCommand, "flood": floodCommand,
 		"libraries": librariesCommand, "franz-go-pauses": franzCommand, "headline": headlineCommand, "perf-test": perfTestCommand, "transact": transactCommand, "clouddisk": cloudDiskCommand,
 		"zones": zonesCommand, "sparse": sparseCommand, "franz-go-paced": franzPacedCommand, "workers": workersCommand, "franz-go-workers": franzWorkersCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|zones|sick|flood|footprint|idle|sparse|growth|shares|workers|backup|tiering|schemas [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|zones|sick|flood|footprint|idle|scale|sparse|growth|shares|workers|backup|tiering|schemas [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {
