@@ -19,7 +19,8 @@ import (
 
 const headlineMethod = `Clients and brokers share this machine. A cell has the median of its runs, and their range. No stall is left out of a percentile.
 On every side, a load is repeated up to twice if the host of a virtual machine took over a tenth of the CPU time.
-Brokers have their default settings, so kraftgo syncs before it acknowledges, and Kafka does not. cluster/tests/e2e/peer starts Kafka with a heap of 1 GB,
+Brokers have their default settings, so kraftgo syncs before it acknowledges, and Kafka does not. With log.durability=replicated, kraftgo does not either.
+cluster/tests/e2e/peer starts Kafka with a heap of 1 GB,
 group.initial.rebalance.delay.ms=0, and as many replicas of internal topics as there are brokers. Topics with three replicas have min.insync.replicas=2.
 The sides take turns, and those that wait are idle. Before a load is measured, Kafka runs it until its speed is level, and kraftgo runs it once.
 Kafka's topics are deleted after each run (file.delete.delay.ms=100). kraftgo frees space slowly, so it gets new nodes for each load instead.
@@ -71,7 +72,7 @@ func headlineCommand(args []string) (err error) {
 	if i := slices.IndexFunc(names, func(name string) bool { return parts[name] == nil }); i >= 0 {
 		return fmt.Errorf("-only: there is no part %q; want some of %s", names[i], flags.Lookup("only").DefValue)
 	}
-	h.binaries = map[side]string{ours: *binary, older: *olderBinary}
+	h.binaries = map[side]string{ours: *binary, unsynced: *binary, older: *olderBinary}
 	if err := h.checkSides(); err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ func headlineCommand(args []string) (err error) {
 	if len(h.stolen) > 0 {
 		_, middle, high := spread(h.stolen)
 		fmt.Printf("\nThe host of the machine took %.1f %% of the CPU time in the median run of a load, and at most %.1f %%.\n", middle, high)
-		fmt.Printf("Repeated runs: %d of kraftgo, %d of Kafka.\n", h.repeated[ours]+h.repeated[older], h.repeated[kafka]+h.repeated[tunedKafka])
+		fmt.Printf("Repeated runs: %d of kraftgo, %d of Kafka.\n", h.repeated[ours]+h.repeated[unsynced]+h.repeated[older], h.repeated[kafka]+h.repeated[tunedKafka])
 	}
 	return err
 }
@@ -134,7 +135,7 @@ func (h *headline) printConditions() error {
 	return nil
 }
 
-// kraftgoSides returns the sides that have a binary of kraftgo.
+// kraftgoSides returns the sides with a binary of kraftgo at its defaults.
 func (h *headline) kraftgoSides() []side {
 	return slices.DeleteFunc([]side{ours, older}, func(s side) bool { return h.binaries[s] == "" })
 }
@@ -153,7 +154,11 @@ func (h *headline) startKraftgo(s side, brokers int) (*broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := startKraftgoCluster(h.binaries[s], dir+"/data", brokers)
+	var args []string
+	if s == unsynced {
+		args = []string{"--set", "log." + replicated}
+	}
+	b, err := startKraftgoCluster(h.binaries[s], dir+"/data", brokers, args...)
 	if err != nil {
 		return nil, errors.Join(err, printLogs(dir))
 	}

@@ -15,6 +15,7 @@ type side int
 
 const (
 	ours       side = iota
+	unsynced        // kraftgo with Kafka's guarantee: it does not wait for the disk
 	kafka           // with its defaults
 	tunedKafka      // with one setting
 	older           // an older kraftgo
@@ -22,7 +23,7 @@ const (
 )
 
 func (s side) String() string {
-	return [sides]string{"kraftgo", "Kafka", "Kafka with one setting", "the older kraftgo"}[s]
+	return [sides]string{"kraftgo", "kraftgo with `durability=replicated`", "Kafka", "Kafka with one setting", "the older kraftgo"}[s]
 }
 
 // headlineTable has its rows in the order of their first values.
@@ -48,11 +49,13 @@ func (t *headlineTable) add(label, setting string, s side, value float64) {
 	}
 }
 
-// markdown returns the table. It has a column for the older kraftgo only if that was measured.
+// markdown returns the table. It has a column for each side that was measured.
 func (t headlineTable) markdown() string {
-	columns := []side{ours, kafka, tunedKafka}
-	if slices.ContainsFunc(t, func(r *headlineRow) bool { return len(r.values[older]) > 0 }) {
-		columns = append(columns, older)
+	var columns []side
+	for s := range sides {
+		if slices.ContainsFunc(t, func(r *headlineRow) bool { return len(r.values[s]) > 0 }) {
+			columns = append(columns, s)
+		}
 	}
 	var text strings.Builder
 	text.WriteString("| figure |")

@@ -75,7 +75,7 @@ func (h *headline) measureLoad(l headlineLoad, peer *broker) (err error) {
 		return h.takeTurns(l, brokers)
 	}
 	brokers[kafka] = peer
-	for _, s := range h.kraftgoSides() {
+	for _, s := range append(h.kraftgoSides(), unsynced) {
 		if brokers[s], err = h.startKraftgo(s, len(peer.pids)); err != nil {
 			return err
 		}
