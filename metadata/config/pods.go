@@ -15,8 +15,8 @@ const (
 
 var podKeys = []Key{
 	{Name: PodName, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The name of the node's pod in a StatefulSet, such as events-2. A new broker takes the pod's number as its id if that is free."},
-	{Name: PodUID, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The UID of the node's pod. A decommissioned broker then stays idle in that pod, and joins again in a new one."},
-	{Name: PodListener, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The listener to whose port in advertised.listeners the pod's number is added, as for NodePorts."},
+	{Name: PodUID, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The UID of the node's pod. If it is set, a decommissioned broker stays idle in that pod, and joins again in a new pod."},
+	{Name: PodListener, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The listener whose port in advertised.listeners is increased by the pod's number, as needed for NodePorts."},
 }
 
 // PodNumber returns the number at the end of the name of a StatefulSet's pod.

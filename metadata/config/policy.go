@@ -26,9 +26,9 @@ const (
 
 var policyKeys = []Key{
 	{Name: PolicyMinReplicas, Scope: Broker, Type: Int, Default: "0", Min: 0, Max: math.MaxInt16, Dynamic: ClusterWide,
-		Level: 6, Origin: Kraftgo, Doc: "The fewest replicas that a client may give a topic. 0 allows any number."},
+		Level: 6, Origin: Kraftgo, Doc: "The minimum replication factor that a client may give a topic. 0 allows any number."},
 	{Name: PolicyMaxPartitions, Scope: Broker, Type: Int, Default: "0", Min: 0, Max: maxInt, Dynamic: ClusterWide,
-		Level: 6, Origin: Kraftgo, Doc: "The most partitions that a client may give a topic. 0 allows any number."},
+		Level: 6, Origin: Kraftgo, Doc: "The maximum number of partitions that a client may give a topic. 0 allows any number."},
 	{Name: PolicyConfigs, Scope: Broker, Type: List, Dynamic: ClusterWide,
 		Level: 6, Origin: Kraftgo, Doc: "The values that a client may give to topic settings, as in backup.enable=true,retention.ms=1h..30d|-1."},
 	{Name: PolicyProtected, Scope: Broker, Type: List, Dynamic: ClusterWide,

@@ -37,8 +37,8 @@ var (
 )
 
 var registryKeys = []Key{
-	{Name: RegistryListener, Scope: Broker, Type: String, Default: "127.0.0.1:9681", Origin: Kraftgo, Doc: "HTTP for the schema registry, as host:port, or none. In a cluster that was founded before release 0.4, the default is none. Flag --registry."},
-	{Name: RegistryProtocol, Scope: Broker, Type: String, NullDefault: true, OneOf: []string{"PLAINTEXT", "SASL_SSL"}, Origin: Kraftgo, Doc: "SASL_SSL: the schema registry speaks HTTPS, with the certificate of the listeners for clients, and every caller logs in. By default it is as admin.security.protocol."},
-	{Name: RegistryPasswords, Scope: Broker, Type: Boolean, Default: "false", Origin: Kraftgo, Doc: "true: a user's password alone logs in to the schema registry, even if no listener for clients would take it, or only with a client certificate."},
-	{Name: RegistryNeedsAlter, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Level: 5, Origin: Kraftgo, Doc: "true: to add a version to a subject, or to delete one, a user needs the right Alter on its topic. Otherwise any producer can register a schema that undoes the topic's validation, or ends a rule for encryption."},
+	{Name: RegistryListener, Scope: Broker, Type: String, Default: "127.0.0.1:9681", Origin: Kraftgo, Doc: "The HTTP endpoint of the schema registry, as host:port, or none. In a cluster created before release 0.4, the default is none. Flag --registry."},
+	{Name: RegistryProtocol, Scope: Broker, Type: String, NullDefault: true, OneOf: []string{"PLAINTEXT", "SASL_SSL"}, Origin: Kraftgo, Doc: "SASL_SSL: the schema registry serves HTTPS, with the certificate of the client listeners, and every caller must authenticate. The default is the value of admin.security.protocol."},
+	{Name: RegistryPasswords, Scope: Broker, Type: Boolean, Default: "false", Origin: Kraftgo, Doc: "true: a password alone authenticates a user to the schema registry, even if no client listener would accept that password, or only with a client certificate."},
+	{Name: RegistryNeedsAlter, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Level: 5, Origin: Kraftgo, Doc: "true: to add a version to a subject, or to delete one, a user needs the Alter permission on the subject's topic. Otherwise any producer can register a schema that defeats the topic's validation, or removes an encryption rule."},
 }

@@ -27,8 +27,8 @@ const (
 )
 
 var tieringKeys = []Key{
-	{Name: RemoteCopyRate, Scope: Broker, Type: Long, Default: "9223372036854775807", Min: 1, Max: maxLong, Dynamic: ClusterWide, Level: 1, Origin: Kafka, Doc: "How fast a broker uploads the pieces of tiered topics."},
-	{Name: RemoteFetchRate, Scope: Broker, Type: Long, Default: "9223372036854775807", Min: 1, Max: maxLong, Dynamic: ClusterWide, Level: 1, Origin: Kafka, Doc: "How fast a broker downloads tiered records for its consumers."},
+	{Name: RemoteCopyRate, Scope: Broker, Type: Long, Default: "9223372036854775807", Min: 1, Max: maxLong, Dynamic: ClusterWide, Level: 1, Origin: Kafka, Doc: "The maximum number of bytes per second that a broker uploads to the bucket for tiered topics."},
+	{Name: RemoteFetchRate, Scope: Broker, Type: Long, Default: "9223372036854775807", Min: 1, Max: maxLong, Dynamic: ClusterWide, Level: 1, Origin: Kafka, Doc: "The maximum number of bytes per second of tiered records that a broker downloads for its consumers."},
 	{Name: TierNewTopics, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Level: 4, Origin: Kraftgo, Doc: "New topics get remote.storage.enable=true, unless they are compacted or set it themselves."},
-	{Name: TierCacheBytes, Scope: Broker, Type: Long, Default: "1073741824", Min: 0, Max: maxLong, Dynamic: ClusterWide, Level: 4, Origin: Kraftgo, Doc: "How much of the data directory's disk may hold tiered records that consumers read."},
+	{Name: TierCacheBytes, Scope: Broker, Type: Long, Default: "1073741824", Min: 0, Max: maxLong, Dynamic: ClusterWide, Level: 4, Origin: Kraftgo, Doc: "The size limit of the cache for tiered records that consumers read, in bytes. The cache is on the data directory's disk."},
 }
