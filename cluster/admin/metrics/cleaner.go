@@ -14,7 +14,7 @@ func (m *Metrics) AddCleanerMetrics(d *logdirs.Set, partitions *replica.Manager)
 	counter := func(name, help string, f func(storage.Cleaned) int64) {
 		m.Registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(f(d.Cleaned())) }))
 	}
-	counter("kraftgo_log_cleaner_read_bytes_total", "Bytes of the segments that compaction has gone through, before it removed records from them.", func(c storage.Cleaned) int64 { return c.BytesRead })
+	counter("kraftgo_log_cleaner_read_bytes_total", "Bytes of the segments that compaction has processed, before it removed records from them.", func(c storage.Cleaned) int64 { return c.BytesRead })
 	counter("kraftgo_log_cleaner_removed_bytes_total", "Bytes that compaction has removed.", func(c storage.Cleaned) int64 { return c.BytesRead - c.BytesKept })
 	counter("kraftgo_log_cleaner_removed_records_total", "Records that compaction has removed.", func(c storage.Cleaned) int64 { return c.RecordsRead - c.RecordsKept })
 	m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -28,7 +28,7 @@ type topicSizes struct{ partitions *replica.Manager }
 
 var (
 	topicBytes = prometheus.NewDesc("kraftgo_topic_size_bytes", "Bytes in the logs of the topic's replicas on this broker.", []string{"topic"}, nil)
-	dirtyRatio = prometheus.NewDesc("kraftgo_topic_dirty_ratio", "The part of a compacted topic that can be cleaned now, from 0 (nothing) to 1 (everything). Only the logs on this broker count, without their active segments.", []string{"topic"}, nil)
+	dirtyRatio = prometheus.NewDesc("kraftgo_topic_dirty_ratio", "The fraction of a compacted topic that can be cleaned now, from 0 (nothing) to 1 (everything). Only the logs on this broker count, without their active segments.", []string{"topic"}, nil)
 )
 
 // Describe implements [prometheus.Collector].

@@ -16,7 +16,7 @@ type groupCollector func() []groups.Summary
 
 var (
 	groupMembers = prometheus.NewDesc("kraftgo_group_members", "Members of a group, with its type and state.", []string{"consumergroup", "type", "state"}, nil)
-	holdingUp    = prometheus.NewDesc("kraftgo_group_members_holding_up", "Members of a group of the type consumer or streams that have not followed its last assignment yet.", []string{"consumergroup"}, nil)
+	holdingUp    = prometheus.NewDesc("kraftgo_group_members_holding_up", "Members of a group of the type consumer or streams that have not yet reconciled with the group's latest target assignment.", []string{"consumergroup"}, nil)
 )
 
 // Describe implements [prometheus.Collector].

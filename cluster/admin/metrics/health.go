@@ -7,7 +7,7 @@ import "github.com/prometheus/client_golang/prometheus"
 func (m *Metrics) AddHealthMetrics(countUnreadableNotes func() int, hasLostProtection func() bool) {
 	m.Registry.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "kraftgo_metadata_unreadable_notes", Help: "Notes in the metadata that this broker cannot read. The work that needs them pauses.",
+			Name: "kraftgo_metadata_unreadable_notes", Help: "Metadata annotations (notes) that this broker cannot read. The work that needs them pauses.",
 		}, func() float64 { return float64(countUnreadableNotes()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "kraftgo_protection_lost", Help: "1 if this broker enforces no ACLs, although the cluster was created with --secure.",
@@ -18,7 +18,7 @@ func (m *Metrics) AddHealthMetrics(countUnreadableNotes func() int, hasLostProte
 // scrape of a slow one may fail.
 func (m *Metrics) AddSetAsideMetric(count func() int) {
 	m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "kraftgo_brokers_set_aside", Help: "Brokers that are set aside, since they are far slower than the others.",
+		Name: "kraftgo_brokers_set_aside", Help: "Brokers that were demoted automatically (set aside), since they are far slower than the others.",
 	}, func() float64 { return float64(count()) }))
 }
 

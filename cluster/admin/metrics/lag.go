@@ -21,7 +21,7 @@ func (m *Metrics) AddLagMetrics(lags func() ([]lag.Lag, time.Duration)) {
 type lagCollector func() (_ []lag.Lag, age time.Duration)
 
 var (
-	lagAge             = prometheus.NewDesc("kraftgo_group_measurement_age_seconds", "How long ago this broker has measured the lags of groups that it reports.", nil, nil)
+	lagAge             = prometheus.NewDesc("kraftgo_group_measurement_age_seconds", "Time since this broker last measured the group lags that it reports.", nil, nil)
 	lagRecords         = prometheus.NewDesc("kafka_consumergroup_lag_sum", "Records that a group has not read yet, by topic.", []string{"consumergroup", "topic"}, nil)
 	lagSeconds         = prometheus.NewDesc("kraftgo_group_lag_seconds", "Age of the oldest record that a group has not read yet, by topic; 0 if it has read all. It is left out if the age is not known.", []string{"consumergroup", "topic"}, nil)
 	uncommittedRecords = prometheus.NewDesc("kraftgo_group_uncommitted_records", "Records in partitions that are assigned to a group's members, and for which the group has never committed an offset, by topic.", []string{"consumergroup", "topic"}, nil)

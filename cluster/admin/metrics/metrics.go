@@ -42,7 +42,7 @@ type Metrics struct {
 // New returns the metrics of a node that serves the requests with these keys, all at zero.
 func New(keys []wire.APIKey) *Metrics {
 	m := &Metrics{Registry: prometheus.NewRegistry(), requests: map[wire.APIKey]prometheus.Counter{}, observer: newRequestMetrics(keys)}
-	requests := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "kraftgo_requests_total", Help: "Requests taken, by API key."}, []string{"request"})
+	requests := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "kraftgo_requests_total", Help: "Requests received, by API key."}, []string{"request"})
 	for _, key := range keys {
 		m.requests[key] = requests.WithLabelValues(message.Name(key))
 	}
@@ -62,7 +62,7 @@ func New(keys []wire.APIKey) *Metrics {
 
 // AddBuildMetric adds a metric with the version and commit of this kraftgo.
 func (m *Metrics) AddBuildMetric(version, commit string) {
-	g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "kraftgo_build_info", Help: "1, with the version and the commit of the kraftgo that runs."}, []string{"version", "commit"})
+	g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "kraftgo_build_info", Help: "Always 1. The labels give the version and the commit of the running binary."}, []string{"version", "commit"})
 	g.WithLabelValues(version, commit).Set(1)
 	m.Registry.MustRegister(g)
 }
@@ -97,8 +97,8 @@ func (m *Metrics) AddHashMetrics(image func() *metadata.Image, comparisons func(
 	m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "kraftgo_metadata_hash", Help: "The low 52 bits of the hash of the metadata: equal on brokers with equal kraftgo_metadata_index.",
 	}, func() float64 { return float64(image().Hash().Low()) }))
-	counter("kraftgo_metadata_compared_total", "Heartbeats to this broker, as the controller, from brokers that had the same metadata.", func() int64 { same, _ := comparisons(); return same })
-	counter("kraftgo_metadata_differences_total", "Heartbeats to this broker, as the controller, from brokers whose metadata differed at the same index.", func() int64 { _, different := comparisons(); return different })
+	counter("kraftgo_metadata_compared_total", "Heartbeats that this broker received as the controller, from brokers whose metadata matched its own.", func() int64 { same, _ := comparisons(); return same })
+	counter("kraftgo_metadata_differences_total", "Heartbeats that this broker received as the controller, from brokers whose metadata differed from its own at the same index.", func() int64 { _, different := comparisons(); return different })
 }
 
 // AddDiskMetrics adds the size and free space of the disks with the logs, the number of partitions
@@ -118,7 +118,7 @@ func (m *Metrics) AddDiskMetrics(d *logdirs.Set, countFaults func() int) {
 		return float64(usable)
 	}
 	gauge("kraftgo_log_disk_size_bytes", "Size of the disk that the data directory's logs are on.", func() float64 { return diskBytes(true) })
-	gauge("kraftgo_log_disk_free_bytes", "Room that is left for this process on the disk of the data directory's logs.", func() float64 { return diskBytes(false) })
+	gauge("kraftgo_log_disk_free_bytes", "Free space available to this process on the disk of the data directory's logs.", func() float64 { return diskBytes(false) })
 	gauge("kraftgo_partitions_faulty", "Partitions whose log here cannot be written or read: 'kraftgo cluster health' says why.", func() float64 { return float64(countFaults()) })
 	gauge("kafka_log_logmanager_offlinelogdirectorycount", "Log directories that have failed or are missing.", func() (n float64) {
 		for _, state := range d.Directories() {
@@ -136,7 +136,7 @@ type directorySpace struct{ set *logdirs.Set }
 
 var (
 	directoryBytes = prometheus.NewDesc("kraftgo_log_directory_size_bytes", "Size of the disk that a log directory is on.", []string{"directory"}, nil)
-	directoryFree  = prometheus.NewDesc("kraftgo_log_directory_free_bytes", "Room that is left for this process on the disk of a log directory.", []string{"directory"}, nil)
+	directoryFree  = prometheus.NewDesc("kraftgo_log_directory_free_bytes", "Free space available to this process on the disk of a log directory.", []string{"directory"}, nil)
 )
 
 // Describe implements [prometheus.Collector].

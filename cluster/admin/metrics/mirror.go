@@ -34,10 +34,10 @@ type mirrorCollector func() []MirrorStats
 var (
 	mirrorPaused     = prometheus.NewDesc("kraftgo_mirror_paused", "1 if a mirror is paused.", []string{"mirror"}, nil)
 	mirrorBytes      = prometheus.NewDesc("kraftgo_mirror_copied_bytes_total", "Bytes that this broker has copied from the source of a mirror.", []string{"mirror"}, nil)
-	mirrorStopped    = prometheus.NewDesc("kraftgo_mirror_stopped_partitions", "Partitions whose logs no longer fit those of the source.", []string{"mirror"}, nil)
-	mirrorFailures   = prometheus.NewDesc("kraftgo_mirror_failures", "Partitions and tasks of a mirror that fail at the moment, and are tried again.", []string{"mirror"}, nil)
+	mirrorStopped    = prometheus.NewDesc("kraftgo_mirror_stopped_partitions", "Mirrored partitions that are stopped because their logs no longer match those of the source.", []string{"mirror"}, nil)
+	mirrorFailures   = prometheus.NewDesc("kraftgo_mirror_failures", "Partitions and tasks of a mirror that are currently failing, and are being retried.", []string{"mirror"}, nil)
 	mirrorLagRecords = prometheus.NewDesc("kraftgo_mirror_lag_records", "Offsets that the source had at the last fetch, and that are not copied yet, by topic.", []string{"mirror", "topic"}, nil)
-	mirrorLagSeconds = prometheus.NewDesc("kraftgo_mirror_lag_seconds", "Time since the copy of a topic had all that the source had; 0 if it has.", []string{"mirror", "topic"}, nil)
+	mirrorLagSeconds = prometheus.NewDesc("kraftgo_mirror_lag_seconds", "Time since a mirrored topic was last caught up with its source; 0 if it is caught up.", []string{"mirror", "topic"}, nil)
 )
 
 // Describe implements [prometheus.Collector].

@@ -65,7 +65,7 @@ var partitionRows = []partitionRow{
 		func(s *replicaSample) float64 { return float64(s.status.WantedInSync) }),
 	{desc: partitionDesc("kafka_log_log_size", "Bytes of a replica on this broker's disk."), hasSum: true,
 		value: func(s *replicaSample) float64 { return float64(s.bytes) }},
-	{desc: partitionDesc("kafka_log_log_logstartoffset", "The first offset of a replica, with its tiered records."),
+	{desc: partitionDesc("kafka_log_log_logstartoffset", "The first offset of a replica, including its tiered records."),
 		value: func(s *replicaSample) float64 { return float64(s.start) }},
 	{desc: partitionDesc("kafka_log_log_logendoffset", "The offset after the last record of a replica."),
 		value: func(s *replicaSample) float64 { return float64(s.end) }},

@@ -11,11 +11,11 @@ type QuorumState struct {
 var quorumRows = []metricRow[*QuorumState]{
 	gauge("kraftgo_quorum_voters", "Voters of the metadata quorum. Only the controller reports it.",
 		func(s *QuorumState) float64 { return float64(s.Voters) }),
-	gauge("kraftgo_quorum_voters_missing", "Voters that the quorum lacks for cluster.voters and the number of brokers. Only the controller reports it.",
+	gauge("kraftgo_quorum_voters_missing", "Voters that the quorum lacks to reach cluster.voters, as far as the number of brokers allows. Only the controller reports it.",
 		func(s *QuorumState) float64 { return float64(s.Missing) }),
 	gauge("kraftgo_quorum_voters_down", "Voters that are fenced, or have not answered for 10 s. Only the controller reports it.",
 		func(s *QuorumState) float64 { return float64(s.Down) }),
-	gauge("kraftgo_quorum_stuck", "1 while changes of the metadata do not end. Only the controller reports it.",
+	gauge("kraftgo_quorum_stuck", "1 while metadata changes are stuck and do not complete. Only the controller reports it.",
 		func(s *QuorumState) float64 { return oneIf(s.IsStuck) }),
 }
 

@@ -36,7 +36,7 @@ func newQuotaRow(key, kind, rateName, unit string) quotaRow {
 	return quotaRow{
 		key:      key,
 		rate:     prometheus.NewDesc(prefix+rateName, unit+" that clients have used of their quota "+key+", in the last 10 to 20 seconds.", labels, nil),
-		throttle: prometheus.NewDesc(prefix+"throttle_time", "Mean milliseconds of the waits for the quota "+key+", in the last 10 to 20 seconds; 0 if there was none.", labels, nil),
+		throttle: prometheus.NewDesc(prefix+"throttle_time", "Mean throttle time, in milliseconds, for the quota "+key+", in the last 10 to 20 seconds; 0 if there was none.", labels, nil),
 	}
 }
 

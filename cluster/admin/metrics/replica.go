@@ -17,8 +17,8 @@ func (m *Metrics) AddPartitionMetrics(partitions *replica.Manager, image func() 
 	rate := func(name, help string, throttle func() *replica.Throttle) {
 		m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return throttle().MeasuredByteRate() }))
 	}
-	rate("kafka_server_leaderreplication_byte_rate", "Bytes a second, over the last ten seconds, that this broker sent to followers from its throttled partitions. Only followers that are not in sync count.", partitions.SendThrottle)
-	rate("kafka_server_followerreplication_byte_rate", "Bytes a second, over the last ten seconds, that this broker fetched for its throttled replicas. Only replicas that are not in sync count.", partitions.FetchThrottle)
+	rate("kafka_server_leaderreplication_byte_rate", "Bytes per second, over the last ten seconds, that this broker sent to followers from its throttled partitions. Only followers that are not in sync count.", partitions.SendThrottle)
+	rate("kafka_server_followerreplication_byte_rate", "Bytes per second, over the last ten seconds, that this broker fetched for its throttled replicas. Only replicas that are not in sync count.", partitions.FetchThrottle)
 }
 
 // metricRow is a row in the table of a collector. It describes one metric, and has the function
@@ -49,11 +49,11 @@ var (
 		gauge("kafka_server_replicamanager_underreplicatedpartitions", "Partitions led here with fewer in-sync replicas than replicas. Replicas that a reassignment adds do not count.", func(s *replica.Summary) float64 { return float64(s.UnderReplicated) }),
 		gauge("kafka_server_replicamanager_underminisrpartitioncount", "Partitions led here with fewer in-sync replicas than min.insync.replicas.", func(s *replica.Summary) float64 { return float64(s.UnderMinInSync) }),
 		gauge("kafka_server_replicamanager_atminisrpartitioncount", "Partitions led here with exactly min.insync.replicas in sync.", func(s *replica.Summary) float64 { return float64(s.AtMinInSync) }),
-		gauge("kraftgo_replica_lag_max_records", "The largest number of records that a follower lacks, over all partitions led by this broker.", func(s *replica.Summary) float64 { return float64(s.LargestLag) }),
+		gauge("kraftgo_replica_lag_max_records", "The maximum lag of a follower, in records, over all partitions led by this broker.", func(s *replica.Summary) float64 { return float64(s.LargestLag) }),
 		counter("kafka_server_replicamanager_isrshrinks_total", "Times that a replica left the in-sync replicas of a partition led here.", func(s *replica.Summary) float64 { return float64(s.Shrinks) }),
 		counter("kafka_server_replicamanager_isrexpands_total", "Times that a replica joined the in-sync replicas of a partition led here.", func(s *replica.Summary) float64 { return float64(s.Expands) }),
 	}
-	lagBytes        = prometheus.NewDesc("kraftgo_replica_lag_max_bytes", "The largest number of bytes that a follower lacks, over all partitions led by this broker. The value may be too large, by up to index.interval.bytes and one batch.", nil, nil)
+	lagBytes        = prometheus.NewDesc("kraftgo_replica_lag_max_bytes", "The maximum lag of a follower, in bytes, over all partitions led by this broker. The value may be too large, by up to index.interval.bytes and one batch.", nil, nil)
 	logBytes        = prometheus.NewDesc("kraftgo_log_size_bytes", "Bytes in the logs of this broker.", nil, nil)
 	underReplicated = prometheus.NewDesc("kraftgo_topic_under_replicated_partitions", "Partitions of a topic that are led here and have fewer in-sync replicas than replicas.", []string{"topic"}, nil)
 )

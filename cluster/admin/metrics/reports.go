@@ -17,17 +17,17 @@ import (
 // furtherMetrics has the metrics of each report that belong to no row of [problems.Table].
 var furtherMetrics = map[*problems.Report][]problems.Metric{
 	problems.Room.Report: {
-		problems.ByLabel("kraftgo_log_directory_reserve_bytes", "directory", "The part of the disk's reserve that is allocated.",
+		problems.ByLabel("kraftgo_log_directory_reserve_bytes", "directory", "Bytes of the disk's reserve that are preallocated in files.",
 			func(r measure.Room) (string, float64) { return r.Dir, float64(r.HeldBytes) }),
 	},
 	problems.Backup.Report: {
-		problems.Single("kraftgo_backup_exact_point_age_seconds", "Age of the newest exact point of the backup.", func(s backupstatus.Status) float64 {
+		problems.Single("kraftgo_backup_exact_point_age_seconds", "Age of the backup's newest consistent (exact) restore point.", func(s backupstatus.Status) float64 {
 			if s.NewestExact == nil {
 				return math.NaN()
 			}
 			return s.Now.Sub(s.NewestExact.Time).Seconds()
 		}),
-		problems.Single("kraftgo_backup_check_age_seconds", "Age of the last point of the backup whose check has succeeded.", func(s backupstatus.Status) float64 {
+		problems.Single("kraftgo_backup_check_age_seconds", "Age of the last restore point of the backup whose check succeeded.", func(s backupstatus.Status) float64 {
 			if s.Checked.Number == 0 {
 				return math.NaN()
 			}
@@ -39,9 +39,9 @@ var furtherMetrics = map[*problems.Report][]problems.Metric{
 			func(s measure.ClockStatus) float64 { return float64(s.OffsetMs) / 1000 }),
 	},
 	problems.Memory.Report: {
-		problems.ByLabel("kraftgo_memory_kept_bytes", "kind", "Estimated memory for a kind of thing that clients make this node keep.",
+		problems.ByLabel("kraftgo_memory_kept_bytes", "kind", "Estimated memory that this node uses for each kind of state that clients create.",
 			func(s bounds.Status) (string, float64) { return s.Kind, float64(s.Bytes) }),
-		problems.ByLabel("kraftgo_memory_bound_bytes", "kind", "How much memory the kind may take; of a shared bound, what the other kinds leave.",
+		problems.ByLabel("kraftgo_memory_bound_bytes", "kind", "The memory limit for each kind of state. For a shared limit, it is what the other kinds leave unused.",
 			func(s bounds.Status) (string, float64) { return s.Kind, float64(s.BoundBytes) }),
 		problems.ByLabel("kraftgo_memory_refusals_total", "kind", "New entries that were refused for lack of memory.",
 			func(s bounds.Status) (string, float64) { return s.Kind, float64(s.Refusals) }),
@@ -49,7 +49,7 @@ var furtherMetrics = map[*problems.Report][]problems.Metric{
 	problems.Connections.Report: {
 		problems.Single("kraftgo_connections_refused_total", "Connections that were refused at a limit.",
 			func(c measure.Connections) float64 { return float64(c.Refused) }),
-		problems.Single("kraftgo_connections_evicted_total", "Connections that were closed to make room for another address, or for the node's files.",
+		problems.Single("kraftgo_connections_evicted_total", "Connections that were closed at a limit to admit a connection from another address, or to free file descriptors for the node's files.",
 			func(c measure.Connections) float64 { return float64(c.Evicted) }),
 		problems.Single("kraftgo_file_descriptor_waits_total", "Operations on files that had to wait, since too many files were open.",
 			func(c measure.Connections) float64 { return float64(c.FileWaits) }),
@@ -59,9 +59,9 @@ var furtherMetrics = map[*problems.Report][]problems.Metric{
 			func(s measure.LogOutput) float64 { return float64(s.Dropped) }),
 	},
 	problems.Duties.Report: {
-		problems.ByLabel("kraftgo_duty_last_success_age_seconds", "duty", "Time since any part of a background duty last succeeded.",
+		problems.ByLabel("kraftgo_duty_last_success_age_seconds", "duty", "Time since any part of a background task (duty) last succeeded.",
 			func(s duty.Status) (string, float64) { return s.Name, ageSeconds(s.SuccessAgeMs) }),
-		problems.ByLabel("kraftgo_duty_last_error_age_seconds", "duty", "Time since any part of a background duty last failed.",
+		problems.ByLabel("kraftgo_duty_last_error_age_seconds", "duty", "Time since any part of a background task (duty) last failed.",
 			func(s duty.Status) (string, float64) { return s.Name, ageSeconds(s.ErrorAgeMs) }),
 	},
 }

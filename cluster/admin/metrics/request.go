@@ -147,10 +147,10 @@ var (
 	requestTimes = map[string]struct {
 		quantiles, count *prometheus.Desc
 	}{
-		"totaltimems":        describeTime("totaltimems", "from the arrival of a request until its response was written, with all waits"),
+		"totaltimems":        describeTime("totaltimems", "from the arrival of a request until its response was written, including all waits"),
 		"localtimems":        describeTime("localtimems", "that a broker worked on a request before it was answered or began to wait"),
-		"remotetimems":       describeTime("remotetimems", "that a request then waited: for the disk, for other brokers, or for new records"),
-		"responsesendtimems": describeTime("responsesendtimems", "from when a response was ready until it was written, with the wait for earlier responses on its connection"),
+		"remotetimems":       describeTime("remotetimems", "that a request waited after local processing: for the disk, for other brokers, or for new records"),
+		"responsesendtimems": describeTime("responsesendtimems", "from when a response was ready until it was written, including the wait for earlier responses on its connection"),
 	}
 	requestQuantiles = map[string]float64{"0.50": .5, "0.75": .75, "0.95": .95, "0.98": .98, "0.99": .99, "0.999": .999}
 	requestVersions  = prometheus.NewDesc("kafka_network_requestmetrics_requests_total", "Requests answered, by API key and version.", []string{"request", "version"}, nil)

@@ -40,16 +40,16 @@ func shareDesc(name, help string) *prometheus.Desc {
 }
 
 var (
-	shareWaiting     = shareDesc("records_waiting", "Records that a share group has not got yet, or gets again.")
-	shareInFlight    = shareDesc("records_in_flight", "Records that members of a share group hold.")
-	shareDelayed     = shareDesc("records_delayed", "Records that wait for the delay before their next delivery.")
+	shareWaiting     = shareDesc("records_waiting", "Records that wait for their first delivery to a share group, or for redelivery.")
+	shareInFlight    = shareDesc("records_in_flight", "Records that members of a share group have acquired and still hold.")
+	shareDelayed     = shareDesc("records_delayed", "Records that wait for their retry delay to end before they are delivered again.")
 	shareBlocked     = shareDesc("records_blocked", "Records of an ordered queue that wait for an earlier one with their key, as far as the broker has looked ahead.")
-	shareDeadPending = shareDesc("dead_letters_pending", "Dead records whose letters are not written yet.")
+	shareDeadPending = shareDesc("dead_letters_pending", "Dead records that are not yet written to the dead letter topic.")
 	shareOldest      = shareDesc("oldest_record_age_seconds", "Age of the oldest record that a share group has not finished; 0 if there is none. It is left out if the age is not known.")
-	shareWithheld    = shareDesc("content_withheld", "1 if dead letters lack the content of their records, since the user who asked for it may not read the topic.")
-	shareProblems    = shareDesc("partitions_with_problem", "Partitions whose dead letters cannot be written, that have too many ranges of unfinished records, or that a key stalls.")
+	shareWithheld    = shareDesc("content_withheld", "1 if records in the dead letter topic lack the original content, since the user who enabled copying has no permission to read the source topic.")
+	shareProblems    = shareDesc("partitions_with_problem", "Partitions whose dead letters cannot be written, that have too many ranges of unfinished records, or that are stalled by one key of an ordered queue.")
 	shareDead        = shareDesc("records_dead_total", "Records that were rejected, or whose last delivery has failed.")
-	shareLost        = shareDesc("records_lost_total", "Offsets that were deleted before their delivery or dead letter.")
+	shareLost        = shareDesc("records_lost_total", "Offsets that were deleted before they were delivered, or written to the dead letter topic.")
 )
 
 // Describe implements [prometheus.Collector].

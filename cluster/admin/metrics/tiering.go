@@ -14,10 +14,10 @@ func (m *Metrics) AddTieringMetrics(stats func() backupstatus.Tiers) {
 type tieringCollector func() backupstatus.Tiers
 
 var (
-	tierRemote     = prometheus.NewDesc("kraftgo_tier_remote_bytes", "About how many bytes only the bucket has, of the partitions that this broker leads.", []string{"topic"}, nil)
-	tierLate       = prometheus.NewDesc("kraftgo_tier_late_bytes", "Size of the files that are due to go, and wait for the bucket.", nil, nil)
-	tierLateness   = prometheus.NewDesc("kraftgo_tier_late_seconds", "The longest time for which a replica has waited for the bucket to give up a file.", nil, nil)
-	tierRefusing   = prometheus.NewDesc("kraftgo_tier_refusing_partitions", "Tiered replicas that take no records, since their disk is nearly full.", nil, nil)
+	tierRemote     = prometheus.NewDesc("kraftgo_tier_remote_bytes", "Approximate bytes that are only in the bucket, for the partitions that this broker leads.", []string{"topic"}, nil)
+	tierLate       = prometheus.NewDesc("kraftgo_tier_late_bytes", "Size of the local segments that are due for deletion, but still wait for the bucket to have their records.", nil, nil)
+	tierLateness   = prometheus.NewDesc("kraftgo_tier_late_seconds", "The longest time that a replica has been waiting for the bucket before it can delete a local segment.", nil, nil)
+	tierRefusing   = prometheus.NewDesc("kraftgo_tier_refusing_partitions", "Tiered replicas that refuse records, since their disk is nearly full.", nil, nil)
 	tierCached     = prometheus.NewDesc("kraftgo_tier_cache_bytes", "Size of the cache of tiered records.", nil, nil)
 	tierDownloaded = prometheus.NewDesc("kraftgo_tier_downloaded_bytes_total", "Bytes that were read from the bucket for consumers.", nil, nil)
 	tierFailures   = prometheus.NewDesc("kraftgo_tier_read_failures_total", "Objects with tiered records that could not be read.", nil, nil)
