@@ -43,9 +43,10 @@ type aloneCluster struct {
 }
 
 // A secure cluster runs with a backup in an S3 server, tiering, validation, a mirror, a queue, Kafka
-// Streams and the balancer, under steady load. It begins on the last release, is upgraded, and gets
-// a fourth node, a topic policy, follower fetching, and replication between its three racks through
-// the bucket. A rolling restart loses no record with acks=1.
+// Streams and the balancer, under steady load, beside a lagging consumer and many idle partitions.
+// It begins on the last release, is upgraded, and gets a fourth node, a topic policy, an ordered queue,
+// follower fetching, and replication between its three racks through the bucket.
+// A rolling restart loses no record with acks=1.
 // From then on no operator acts, while one lasting fault follows the other.
 //
 // No record is lost or doubled. The health names each fault, and is well between them. The use of
@@ -72,6 +73,7 @@ func TestLeftAlone(t *testing.T) {
 	c.addAloneNode(newer, c.replicationBucketArgs()...)
 	c.awaitBalance()
 	load.startBusy()
+	load.startOrdered(seed)
 	load.restartUnderLeaderAcks()
 	load.useTransactionLogs()
 	load.awaitProgress()

@@ -85,6 +85,7 @@ func (c *aloneCluster) staysWell(duration time.Duration) usage {
 			continue
 		}
 		unwell = 0
+		c.dropLocalTopicFromCache()
 		sample := c.measureUsage()
 		if len(samples)%samplesInAMinute == 0 {
 			c.logf("%v", sample)

@@ -30,6 +30,10 @@ type aloneLoad struct {
 	followers  map[string]*topicFollower
 	coldReader *topicFollower // of coldTopic; it reads what the disks no longer have
 
+	laggingReader *topicFollower                          // of localTopic; it reads what the page cache no longer has
+	idleRecords   [idleTopics * idleTopicPartitions]int64 // how many each idle partition has
+	ordered       *orderedRun                             // nil before the upgrade
+
 	queue    *queueRun
 	endQueue func()
 	letters  []*kgo.Record // belongs to its follower until that has stopped
@@ -47,6 +51,8 @@ func startAloneLoad(c *aloneCluster, app *streamsApp, seed uint64) *aloneLoad {
 	}
 	l.createNumbered(c.admin, localTopic)
 	l.startNumbered(c.clients, localTopic, 100*time.Millisecond)
+	l.startLagging()
+	l.createIdle()
 	l.startTiered()
 	l.startMirrored()
 	l.startQueue(seed)
@@ -160,8 +166,8 @@ func takeTransactionalID(ctx context.Context, client *kgo.Client, id string) err
 	return kerr.ErrorForCode(response.ErrorCode)
 }
 
-// awaitProgress waits until all that was sent to the numbered topics is read, and the queue and
-// Streams have written more.
+// awaitProgress waits until all that was sent to the numbered topics is read, the queues and
+// Streams have done more, and an idle partition has taken a record.
 func (l *aloneLoad) awaitProgress() {
 	l.t.Helper()
 	for topic, follower := range l.followers {
@@ -170,6 +176,10 @@ func (l *aloneLoad) awaitProgress() {
 		} else {
 			l.awaitChecked(topic, follower, follower.checked.Load()+1)
 		}
+	}
+	l.wakeIdle(l.random.IntN(len(l.idleRecords)))
+	if l.ordered != nil {
+		l.ordered.awaitRecords(l.ordered.effects.Records() + 1)
 	}
 }
 
@@ -196,6 +206,10 @@ func (l *aloneLoad) finish() {
 	l.checkValidation(l.clients)
 	l.awaitChecked(coldTopic+" in the bucket", l.coldReader, l.writers[coldTopic].sent.Load())
 	l.coldReader.stop()
+	l.awaitChecked(localTopic+" on the disks", l.laggingReader, l.writers[localTopic].sent.Load())
+	l.laggingReader.stop()
+	l.ordered.finish()
+	l.wakeAllIdle()
 	for topic, w := range l.writers {
 		l.followers[topic].stop()
 		sent, acked, read := w.sent.Load(), w.acked.Load(), l.followers[topic].checked.Load()

@@ -27,7 +27,8 @@ import (
 type orderedQueue struct {
 	t       *testing.T
 	options workers.Options
-	program []string // nil: franz-go, in this process
+	program []string  // nil: franz-go, in this process
+	login   []kgo.Opt // of franz-go
 	effects workers.Effects
 	kill    [2]func()
 }
@@ -56,7 +57,7 @@ func (q *orderedQueue) restart(i int) {
 	running.Go(func() { q.effects.Follow(in) })
 	running.Go(func() {
 		defer out.Close()
-		if err := workers.RunFranz(ctx, q.options, out, kgo.SeedBrokers(strings.Split(q.options.Bootstrap, ",")...)); err != nil {
+		if err := workers.RunFranz(ctx, q.options, out, append(slices.Clip(q.login), kgo.SeedBrokers(strings.Split(q.options.Bootstrap, ",")...))...); err != nil {
 			q.t.Error(err)
 		}
 	})
@@ -92,7 +93,7 @@ func TestOrderedChaos(t *testing.T) {
 		q.restart(1)
 		queues = append(queues, q)
 	}
-	endWriter := writeKeys(t, kgoOptions(t, a.clients), seed, queues)
+	endWriter := writeKeys(t, kgoOptions(t, a.clients), seed, queues...)
 	a.disturb(chaos.Bind(a, orderedFaults(queues)), seconds, func(int) { pauseFor(t, time.Duration(a.random.IntN(8000))*time.Millisecond) })
 	written := endWriter()
 	for _, q := range queues {
@@ -136,7 +137,7 @@ func orderedFaults(queues []*orderedQueue) map[string]func(*testbed, int) func()
 }
 
 // writeKeys writes the same records with twenty keys to all queues. The result ends that, and returns their number.
-func writeKeys(t *testing.T, options []kgo.Opt, seed uint64, queues []*orderedQueue) (end func() int) {
+func writeKeys(t *testing.T, options []kgo.Opt, seed uint64, queues ...*orderedQueue) (end func() int) {
 	c, err := kgo.NewClient(append(options, kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(250*time.Millisecond))...)
 	if err != nil {
 		t.Fatal(err)
