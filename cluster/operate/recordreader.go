@@ -70,6 +70,21 @@ func (c *Client) newRecordReaderAt(isolation int8) RecordReader {
 	}
 }
 
+// NextRecordOffset returns the offset of the first record from one offset to before another, or end if
+// there is none. With committed, end is at most the last stable offset, and aborted records are passed.
+func (c *Client) NextRecordOffset(ctx context.Context, at TopicPartition, from, end int64, committed bool) (int64, error) {
+	read := c.newRecordReaderAt(fetchUncommitted)
+	if committed {
+		read = c.newRecordReader()
+	}
+	next := end
+	err := read(ctx, at, from, end, func(r *kgo.Record) bool {
+		next = r.Offset
+		return false
+	})
+	return next, err
+}
+
 // openLeader returns a reader for the replica that leads a partition now.
 func (c *Client) openLeader(ctx context.Context, at TopicPartition, isolation int8) (*replicaReader, error) {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -23,4 +24,18 @@ func TestUntilSaysThatEarlierRecordsFollow(t *testing.T) {
 		out, notes, _ := sh.Run("", "consume", "t", "--until", "1700000000005")
 		return out == "a\n" && strings.Contains(notes, "earlier times follow, such as at offset 2")
 	})
+}
+
+// Each batch takes the quota for longer than a run waits in silence.
+func TestACopyUnderAQuotaIsComplete(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Must(t, "", "topic", "create", "t", "--partitions", "1")
+	for range 2 {
+		sh.Must(t, strings.Repeat("x", 900_000), "produce", "t", "--input", "whole")
+	}
+	sh.Must(t, "", "quota", "set", "--default-client-id", "--fetch", "30KB")
+	sh.Ends(t, 0, "", "topic copy t copy", "2 records")
 }

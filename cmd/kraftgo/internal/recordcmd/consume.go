@@ -414,6 +414,9 @@ func (r *consumeRun) options(c *cli.Context, s *connection.Session) []kgo.Opt {
 	if r.readCommitted {
 		out = append(out, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
+	if r.ends != nil {
+		out = append(out, kgo.WithHooks(r.ends))
+	}
 	if r.regex {
 		out = append(out, kgo.ConsumeRegex())
 	}

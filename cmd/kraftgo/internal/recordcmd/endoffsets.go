@@ -1,6 +1,10 @@
 package recordcmd
 
 import (
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
@@ -18,6 +22,8 @@ type endOffsets struct {
 	at         map[string]map[int32]int64
 	next       map[operate.TopicPartition]int64 // where the run is in each partition
 	emptyPolls int                              // in a row
+	// throttledUntil is when the last throttle of a broker ends, in nanoseconds since 1970.
+	throttledUntil atomic.Int64
 	// lookAhead has the offsets right after those at which a time stops the run.
 	lookAhead map[operate.TopicPartition]offsetRange
 }
@@ -118,13 +124,25 @@ func (e *endOffsets) noteRecord(r *kgo.Record) bool {
 // seconds for the old leader before it sends requests to the new one. So after pollsBeforeCheck
 // polls without a record, the run asks the leaders of the remaining partitions for their end
 // offsets. If the leaders answer, the run ends after pollsAfterCheck more polls without a record.
+// Silence alone proves nothing, so it then looks for the records that it has not got.
 const (
 	pollsBeforeCheck = 2
 	pollsAfterCheck  = 4
 )
 
+// OnBrokerThrottle implements [kgo.HookBrokerThrottle].
+func (e *endOffsets) OnBrokerThrottle(_ kgo.BrokerMetadata, interval time.Duration, _ bool) {
+	until := time.Now().Add(interval).UnixNano()
+	e.throttledUntil.Store(max(until, e.throttledUntil.Load()))
+}
+
 // countEmptyPoll reports whether the leaders must be asked after this poll, and whether it is the last one.
 func (e *endOffsets) countEmptyPoll() (mustAsk, isLast bool) {
+	// A client that is over its quota gets no records, although there are some.
+	if time.Now().Add(-pollTimeout).UnixNano() < e.throttledUntil.Load() {
+		e.emptyPolls = 0
+		return false, false
+	}
 	e.emptyPolls++
 	isLast = e.emptyPolls >= pollsBeforeCheck+pollsAfterCheck
 	return e.emptyPolls == pollsBeforeCheck || isLast, isLast
@@ -147,7 +165,10 @@ func (e *endOffsets) handleEmptyPoll(c *cli.Context, r *consumeRun) (bool, error
 	}
 	defer s.Close()
 	if isLast {
-		return true, e.checkNoneTiered(s)
+		if err := e.checkNoneTiered(s); err != nil {
+			return true, err
+		}
+		return true, e.checkNoneLeft(c, s, r)
 	}
 	topics := []string{}
 	for topic, partitions := range e.at {
@@ -172,6 +193,35 @@ func (e *endOffsets) checkNoneTiered(s *connection.Session) error {
 			}
 			if e.next[at] < start {
 				return exit.Refuse("%s-%d is not read to its end: the records from offset %d on are in the bucket, and do not come. 'kraftgo bucket status' and the broker's log have the reason", topic, p, e.next[at])
+			}
+		}
+	}
+	return nil
+}
+
+// checkNoneLeft returns an error if a partition has a record that the run has not got, as over a link
+// that is too slow for a fetch.
+func (e *endOffsets) checkNoneLeft(c *cli.Context, s *connection.Session, r *consumeRun) error {
+	var committed kadm.OffsetResponses
+	if r.group != "" {
+		members, err := s.Cluster.FindMembers(s.Ctx, r.group)
+		if err != nil || len(members) > 1 { // the other members read the rest
+			return err
+		}
+		if committed, err = s.Admin.FetchOffsets(s.Ctx, r.group); err != nil {
+			return operate.WrapError("look up the offsets of group "+r.group, err)
+		}
+	}
+	for topic, partitions := range e.at {
+		for p, end := range partitions {
+			at := operate.TopicPartition{Topic: topic, Partition: p}
+			byGroup, _ := committed.Lookup(topic, p) // an earlier member may have read on
+			offset, err := s.Cluster.NextRecordOffset(c.Context, at, max(e.next[at], byGroup.At), end, r.readCommitted)
+			if err != nil {
+				return err
+			}
+			if offset < end {
+				return exit.Refuse("%s-%d is not read to its end: the records from offset %d on do not come. The link may be too slow; --verbose shows the requests", topic, p, offset)
 			}
 		}
 	}

@@ -3,6 +3,8 @@ package recordcmd
 import (
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // If a run with --until end gets no records, it asks the leaders for their end offsets. It must not
@@ -21,6 +23,17 @@ func TestARunIsNotOverWhileALeaderMayHaveChanged(t *testing.T) {
 		}
 		if over {
 			return
+		}
+	}
+}
+
+func TestPollsDuringAThrottleDoNotEndARun(t *testing.T) {
+	t.Parallel()
+	e := newEndOffsets()
+	e.OnBrokerThrottle(kgo.BrokerMetadata{}, time.Hour, true)
+	for range 3 * (pollsBeforeCheck + pollsAfterCheck) {
+		if _, over := e.countEmptyPoll(); over {
+			t.Fatal("the run is over while its client is throttled; want it to wait for its records")
 		}
 	}
 }
