@@ -48,6 +48,9 @@ func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 		}
 		in, closeInput = f, func() { f.Close() } //nolint:errcheck // it was only read
 	}
+	if modeOf(in)&os.ModeNamedPipe != 0 {
+		in = pipeReader{in}
+	}
 	text, isEncoded := in, encodedValue.isWanted(c)
 	if syntax == "json" || syntax != "csv" && isEncoded {
 		text = records.NewTextReader(in)
@@ -76,6 +79,22 @@ func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 		}
 	}
 	return r, closeInput, nil
+}
+
+// signalGrace is how long a signal may take to reach the command's code.
+const signalGrace = 50 * time.Millisecond
+
+// pipeReader reports the end of a pipe after signalGrace. Ctrl-C also ends the program that writes to the
+// pipe. If that end came first, the command would send half a record, or commit half its input.
+type pipeReader struct{ io.Reader }
+
+// Read implements [io.Reader].
+func (p pipeReader) Read(b []byte) (int, error) {
+	n, err := p.Reader.Read(b)
+	if err == io.EOF {
+		time.Sleep(signalGrace)
+	}
+	return n, err
 }
 
 // input is the input of 'kraftgo produce'.
