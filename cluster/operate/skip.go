@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -194,6 +195,11 @@ func (c *Client) findStuckPartition(ctx context.Context, g GroupDescription, q S
 			return GroupPartition{}, err
 		}
 	}
+	if q.Partition == nil {
+		if err := c.checkAllCommitted(ctx, g, q.Topic); err != nil {
+			return GroupPartition{}, err
+		}
+	}
 	chosen := slices.DeleteFunc(g.Offsets, func(p GroupPartition) bool {
 		return p.Committed == nil || q.Topic != "" && p.Topic != q.Topic || q.Partition != nil && p.Partition != *q.Partition
 	})
@@ -215,6 +221,33 @@ func (c *Client) findStuckPartition(ctx context.Context, g GroupDescription, q S
 	}
 	return GroupPartition{}, refuse("which partition? Group %s lags in %d: %s. Name the one in the consumer's error, as in 'kraftgo group skip %s'",
 		escape.Name(g.Group), len(lagging), listLagging(lagging), escape.Arguments([]string{g.Group, TopicPartition{lagging[0].Topic, lagging[0].Partition}.String()}))
+}
+
+// checkAllCommitted refuses to choose a partition if a group has no offset in one with records, in a topic
+// that it reads. A consumer that fails in its first batch has committed nothing there. The topic may be "".
+func (c *Client) checkAllCommitted(ctx context.Context, g GroupDescription, topic string) error {
+	isCommitted := map[TopicPartition]bool{}
+	var topics []string
+	for _, p := range g.Offsets {
+		if p.Committed != nil && (topic == "" || p.Topic == topic) {
+			isCommitted[TopicPartition{p.Topic, p.Partition}] = true
+			topics = append(topics, p.Topic)
+		}
+	}
+	if topics = slices.Compact(topics); len(topics) == 0 {
+		return nil
+	}
+	// A partition whose leader does not answer is missing, and no record can be skipped there anyway.
+	starts, _ := c.FindOffsets(ctx, Position{Kind: AtStart}, topics...)
+	ends, _ := c.EndOffsets(ctx, false, topics...)
+	for _, topic := range topics {
+		for _, p := range slices.Sorted(maps.Keys(ends[topic])) {
+			if at := (TopicPartition{topic, p}); !isCommitted[at] && ends[topic][p] > starts[topic][p] {
+				return refuse("which partition? Group %s has no committed offset in %s, and may be stuck there. Name the one in the consumer's error, as TOPIC:PARTITION after the group", escape.Name(g.Group), at)
+			}
+		}
+	}
+	return nil
 }
 
 // keepUnread drops the partitions that are known to have no unread record, and sets BehindMillis of the

@@ -106,7 +106,7 @@ func TestSkipFindsTheRecordAmongTransactions(t *testing.T) {
 	q.Want("group skip GROUP --offset 1", 2, "no record at offset 1")
 	q.Want("group skip GROUP --offset 2", 0, `value "aborted"`, "--offset 2 --yes")
 	q.Want("group skip GROUP --offset 6", 0, "1 record before offset 6", "passes 1 aborted record")
-	q.Want("group skip GROUP --yes", 0, `value "poison"`, "passes 1 aborted record", "read_uncommitted")
+	q.Want(suggestedSkip(q.Want("group skip GROUP --yes", 2, "aborted record before offset 4")), 0, `value "poison"`, "passes 1 aborted record", "read_uncommitted")
 	wantOffsets(q, "TOPIC,0,5\n")
 	q.Want("group skip GROUP --yes", 0, `value "next"`)
 	q.Want("group skip GROUP --yes", 2, "only transaction markers")
@@ -148,6 +148,9 @@ func TestSkipAsksWhichPartition(t *testing.T) {
 	q.Want("group skip GROUP TOPIC-3:3", 2, "no partition 3")
 	q.Must("group skip GROUP TOPIC-3:1 --yes")
 	wantOffsets(q, "TOPIC-3,0,1\nTOPIC-3,1,1\nTOPIC-3,2,0\n")
+
+	q.Must("group delete GROUP --topic TOPIC-3:1")
+	q.Want("group skip GROUP --yes", 2, "which partition?", "no committed offset in TOPIC-3:1")
 
 	q.Must("group reset GROUP-share --share --topic TOPIC --to start --yes")
 	q.Want("group skip GROUP-share --yes", 2, "share.delivery.count.limit", "dead-letters")

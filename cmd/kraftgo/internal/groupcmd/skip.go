@@ -132,6 +132,8 @@ func groupSkip(c *cli.Context) error {
 		case report.DryRun:
 		case plan.Before >= c.Int64("max-records"):
 			return exit.Refuse("nothing was changed, since %s. To allow that, run: %s", plan.DescribeBefore(), command)
+		case plan.Aborted > 0 && query.Offset == nil:
+			return exit.Refuse("nothing was changed, since a read_uncommitted consumer may be stuck at an aborted record before offset %d. If its error names that offset, run: %s", plan.Offset, command)
 		default:
 			if err := applySkip(c, s, plan); err != nil {
 				return err
