@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -137,12 +138,8 @@ func (core *sessionCore) analyze(ctx context.Context, o analysis.Options) (*anal
 
 // checkRead returns an error unless the user may read a topic now. A result may be older than the
 // removal of that permission, and has keys.
-func (s *session) checkRead(ctx context.Context, name string) error {
-	t, err := s.topic(ctx, name)
-	if err != nil {
-		return err
-	}
-	err = errors.New("no partition of the topic has a leader")
+func (s *session) checkRead(ctx context.Context, t kadm.TopicDetail) error {
+	err := errors.New("no partition of the topic has a leader")
 	for _, p := range t.Partitions.Sorted() {
 		if p.Leader < 0 {
 			continue
@@ -164,7 +161,17 @@ func analysisPage(v *visit) {
 	if run != nil {
 		f.Fields[0].Value, f.Fields[1].Value = run.from, run.until
 	}
-	allowed := shared(func(ctx context.Context) (*analysisRun, error) { return run, v.checkRead(ctx, topic) })
+	allowed := shared(func(ctx context.Context) (*analysisRun, error) {
+		t, err := v.topic(ctx, topic)
+		if err != nil {
+			return nil, err
+		}
+		if run != nil && run.hasEnded() && run.err == nil && run.report.TopicID != t.ID {
+			v.replaceAnalysis(nil)
+			return nil, errors.New("the topic was deleted and created again since its analysis; reload the page")
+		}
+		return run, v.checkRead(ctx, t)
+	})
 	p.Parts = []*part{{ID: "range", IsStatic: true, Title: "Range", load: with(allowed, func(context.Context, *analysisRun) (*content, error) {
 		return &content{Text: "An analysis reads records with your permissions, and commits nothing. It finds hot keys, skew, large records and tiny batches.", Form: f}, nil
 	})}}
@@ -207,8 +214,10 @@ func (r *analysisRun) summary() (*content, error) {
 		return nil, r.err
 	}
 	problems := r.report.Problems()
-	c := &content{Notes: problems[:min(len(problems), 5)], Text: "Analyzed at " + r.at.UTC().Format("15:04:05") + " UTC.", Command: r.command}
-	for _, f := range r.report.Facts() {
+	facts := r.report.Facts()
+	c := &content{Notes: problems[:min(len(problems), 5)], Command: r.command}
+	c.Text = fmt.Sprintf("At %s UTC, the analysis read %s (%s).", r.at.UTC().Format(time.TimeOnly), facts[0].Value, facts[0].Detail)
+	for _, f := range facts[1:] {
 		shown := fact{Label: f.Label, Value: f.Value, Hint: f.Detail}
 		if largest := r.report.Sizes.Largest; f.Label == analysis.LargestLabel {
 			shown.URL = recordURL("record", r.topic, largest.Partition, largest.Offset)

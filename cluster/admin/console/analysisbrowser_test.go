@@ -49,8 +49,8 @@ func TestBrowserAnalyzesATopicWithTheUsersRights(t *testing.T) {
 	b.submit("#range form", values("from", "start"))
 	b.want("2,000", hostile+"\t1,000\t50.0%\t0,1", "Keys in more than one partition: 1.", "Partition 0 has", "kraftgo topic analyze orders --from start")
 	bars := b.eval(`[...document.querySelectorAll("#distribution rect")].map(r => r.textContent + "/" + (r.getBoundingClientRect().height > 0)).join(";")`)
-	if !strings.HasPrefix(bars, "partition 0: 999/true;partition 1: 501/true;partition 2: 0/false;partition 3: 500/true;up to 8 B: ") || !strings.Contains(bars, "up to 4.1 KB: ") {
-		t.Errorf("the bars are %s, want the four partitions, and sizes from 8 B to 4.1 KB", bars)
+	if !strings.HasPrefix(bars, "partition 0: 999/true;partition 1: 501/true;partition 2: 0/false;partition 3: 500/true;up to 16 B: ") || !strings.Contains(bars, "up to 4.1 KB: 18/true") {
+		t.Errorf("the bars are %s, want the four partitions, and sizes from 16 B on", bars)
 	}
 	b.follow(".fact a", "Largest record")
 	b.awaitURL("/record?offset=500&partition=1")

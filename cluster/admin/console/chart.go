@@ -102,7 +102,7 @@ type bar struct{ X, Y, Width, Height, Label string }
 func newBarChart(title string, counts []int64, name func(i int) string) barChart {
 	const maxBars = chartWidth / 2
 	top := roundUp(float64(slices.Max(counts)))
-	c := barChart{Title: title, Top: formatAmount(top), Left: name(0), Right: name(len(counts) - 1)}
+	c := barChart{Title: title, Top: "top line: " + formatAmount(top), Left: name(0), Right: name(len(counts) - 1)}
 	perBar := (len(counts) + maxBars - 1) / maxBars
 	room := chartWidth * float64(perBar) / float64(len(counts))
 	format := func(x float64) string { return strconv.FormatFloat(x, 'f', 1, 64) }

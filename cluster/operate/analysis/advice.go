@@ -3,15 +3,18 @@ package analysis
 import (
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 const (
 	// Below minRecords, skew and small batches cost nothing, and may be chance.
-	minRecords = 1000
+	minRecords    = 1000
+	minHotRecords = 200
 	// A partition is hot if it has maxSkew times the mean.
 	maxSkew = 1.5
 	// Batches are tiny below both of these. That matters from minBatchesPerSecond on.
@@ -23,11 +26,14 @@ const (
 	worthwhileBytes = 1 << 20
 )
 
-// advise returns the advice for a report. The topic's max.message.bytes is "" if it is not known.
+// settings has those of a topic that the advice depends on. Each is "" if it is not known.
+type settings struct{ maxMessageBytes, cleanupPolicy string }
+
+// advise returns the advice for a report.
 // No advice contains a key, since pages and terminals treat a command in it as ours.
-func advise(r *Report, maxMessageBytes string) []Advice {
+func advise(r *Report, s settings) []Advice {
 	out := []Advice{}
-	for _, a := range []*Advice{adviseOnSplitKeys(r), adviseOnSkew(r), adviseOnSize(r, maxMessageBytes), adviseOnBatches(r), adviseOnCompression(r)} {
+	for _, a := range []*Advice{adviseOnSplitKeys(r), adviseOnMovedKeys(r, s.cleanupPolicy), adviseOnSkew(r), adviseOnSize(r, s.maxMessageBytes), adviseOnBatches(r), adviseOnCompression(r)} {
 		if a != nil {
 			out = append(out, *a)
 		}
@@ -43,40 +49,57 @@ func adviseOnSplitKeys(r *Report) *Advice {
 	a := &Advice{Kind: "split-keys", Text: fmt.Sprintf("Keys in more than one partition: %s. Their records have no order, and compaction and tombstones reach only one partition.", split)}
 	switch r.Placement.Kind {
 	case Grown:
-		a.Text += fmt.Sprintf(" The topic seems to have had %s before.", counted(int64(r.Placement.FormerCount), "partition"))
-		a.Next = "Retention ends this by itself. In a compacted topic, write a tombstone to each key's former partition, with 'kraftgo produce --partition'."
+		a.Text += fmt.Sprintf(" The topic seems to have had %s before.", r.Placement.formerSizes())
+		a.Next = "Retention ends this by itself. A compacted topic keeps the old values, so have the application write its present state to a new topic."
+	case Consistent:
+		a.Next = "It is the empty key, which librdkafka sends to any partition. Give these records a real key, or none."
 	case Mixed:
 		a.Text += " The producers seem to use different partitioners."
-		a.Next = "Give all producers the same one: librdkafka hashes as Java does with partitioner=murmur2_random, and 'kraftgo produce' has --partitioner."
+		a.Next = "Give all producers the one that wrote most keys. 'kraftgo produce' has --partitioner, and librdkafka the setting partitioner."
 	default:
 		a.Next = "Look for a producer that chooses partitions by itself or in turns, or whose partitioner ignores keys."
 	}
 	return a
 }
 
-func adviseOnSkew(r *Report) *Advice {
-	if r.Records < minRecords || r.Skew < maxSkew {
+// adviseOnMovedKeys warns before the keys of a compacted topic are split, while a copy is still right.
+func adviseOnMovedKeys(r *Report, cleanupPolicy string) *Advice {
+	if r.Placement.Kind != Grown || r.Keys.Split.Low > 0 || !strings.Contains(cleanupPolicy, "compact") {
 		return nil
 	}
+	return &Advice{Kind: "moved-keys",
+		Text: fmt.Sprintf("The topic seems to have had %s before. New records and tombstones will miss the partitions of most older keys.", r.Placement.formerSizes()),
+		Next: fmt.Sprintf("Stop the producers, and move to a new topic. 'kraftgo topic copy' with --partitioner %s puts each key where it belongs.", r.Placement.Partitioners[0])}
+}
+
+func adviseOnSkew(r *Report) *Advice {
 	hot := r.Fullest()
+	if r.Records < minRecords || hot.Records < minHotRecords || r.Skew < maxSkew {
+		return nil
+	}
 	a := &Advice{Kind: "skew", Text: fmt.Sprintf("Partition %d has %s of the records, %.1f times the mean, so its consumer falls behind first.", hot.Partition, Percent(ratio(hot.Records, r.Records)), r.Skew)}
 	excess := hot.Records - r.Records/int64(len(r.Partitions))
-	heaviest := int64(0)
+	var hotKeys, ofHotKeys int64 // those with twice the records of an average key, and their records
 	for _, k := range r.Keys.Heaviest {
-		if !k.Key.isSplit() && k.Key.Partitions[0] == hot.Partition {
-			heaviest = max(heaviest, k.Records.Value)
+		if !k.Key.isSplit() && k.Key.Partitions[0] == hot.Partition && k.Records.Value >= 2*(r.Records/max(r.Keys.Distinct.Value, 1)) && ofHotKeys < excess/2 {
+			hotKeys++
+			ofHotKeys += k.Records.Value
 		}
 	}
 	switch {
 	case r.WithoutKey > r.Records/2:
 		a.Next = "Most records have no key. Look for a producer that names the partition, or that sends large batches and runs only briefly."
-	case heaviest >= excess/2 && heaviest >= 2*(r.Records/max(r.Keys.Distinct.Value, 1)):
+	case ofHotKeys >= excess/2:
 		a.Kind = "hot-key"
-		a.Text += fmt.Sprintf(" Its heaviest key alone has %s of all records.", Percent(ratio(heaviest, r.Records)))
+		a.Text += fmt.Sprintf(" Its %s %s of all records.", plural.Pick(hotKeys, "heaviest key alone has", fmt.Sprint(hotKeys, " heaviest keys have")), Percent(ratio(ofHotKeys, r.Records)))
 		a.Next = "More partitions do not spread one key. Use a finer key, or add a suffix to this one if its records need no common order."
 	case r.Keys.Distinct.Value < 20*int64(len(r.Partitions)):
 		a.Kind = "few-keys"
 		a.Next = fmt.Sprintf("With only %s, a hash cannot fill the partitions evenly. Use a finer key, or no key if the records need no order.", counted(r.Keys.Distinct.Value, "key"))
+	case r.Placement.Kind == Grown:
+		a.Next = "The older records were written to fewer partitions. Analyze the time since partitions were added."
+	case r.Placement.Kind == Consistent:
+		a.Next = "The hash is the usual one, so several busy keys share this partition. Use a finer key."
 	default:
 		a.Next = "No single key explains it. Look for a producer that names the partition, or has a partitioner of its own."
 	}
@@ -91,8 +114,8 @@ func adviseOnSize(r *Report, maxMessageBytes string) *Advice {
 	}
 	return &Advice{Kind: "large-records",
 		Text: fmt.Sprintf("The largest record has %s, and the topic's max.message.bytes allows %s after compression.", operate.FormatBytes(largest.Bytes), operate.FormatBytes(limit)),
-		Next: fmt.Sprintf("Look at it with 'kraftgo consume %s'. Keep large values elsewhere and send a reference, or raise the limits of the topic and its producers.",
-			escape.Argument(r.Topic, fmt.Sprintf("--partition %d --from offset:%d --count 1", largest.Partition, largest.Offset)))}
+		Next: fmt.Sprintf("Save it with 'kraftgo consume %s'. Keep large values elsewhere and send a reference, or raise the limits of the topic and its producers.",
+			escape.Argument(r.Topic, fmt.Sprintf("--partition %d --from offset:%d --count 1 --format %%v > record.bin", largest.Partition, largest.Offset)))}
 }
 
 func adviseOnBatches(r *Report) *Advice {

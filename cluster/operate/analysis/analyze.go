@@ -35,7 +35,7 @@ type Options struct {
 	From    *operate.Position // nil: the most recent part before Until
 	Until   *operate.Position // the first record that is left out; nil: the end
 	TopKeys int               // 0: DefaultTopKeys
-	// Progress is called after each round of fetches, with numbers of offsets. It may be nil.
+	// Progress is called after each round of fetches, with numbers of offsets. Without From, they may begin anew. It may be nil.
 	Progress func(done, total int64)
 }
 
@@ -48,31 +48,46 @@ type analyzer struct {
 
 // Analyze reads a range of a topic, and returns its report.
 func Analyze(ctx context.Context, client *kgo.Client, o Options) (*Report, error) {
+	if o.From != nil && o.Until != nil && o.From.Kind == o.Until.Kind && o.From.Value > o.Until.Value {
+		return nil, errors.New("the range begins after its end; swap from and until")
+	}
 	a := &analyzer{Options: o, cluster: operate.NewClient(client)}
 	topic, err := a.lookUpTopic(ctx)
 	if err != nil {
 		return nil, err
 	}
 	a.scanner = &scan.Scanner{Client: client, Topic: topic, Timeout: operate.RequestTimeout, IsCommitted: true}
-	report := &Report{Topic: o.Topic}
-	if err := a.chooseRanges(ctx, report); err != nil {
+	t, err := a.count(ctx, maxRecentOffsets)
+	for large := (tooLarge{}); errors.As(err, &large); {
+		t, err = a.count(ctx, large.offsets)
+	}
+	if err != nil {
+		return nil, err
+	}
+	topKeys := cmp.Or(o.TopKeys, DefaultTopKeys)
+	if err := t.finish(max(topKeys, DefaultTopKeys)); err != nil { // the advice must not depend on TopKeys
+		return nil, err
+	}
+	report := t.report
+	// Without the permission to describe the settings, there is less advice.
+	ctx, cancel := context.WithTimeout(ctx, operate.RequestTimeout)
+	defer cancel()
+	report.Advice = advise(report, settings{a.cluster.TopicSetting(ctx, o.Topic, "max.message.bytes"), a.cluster.TopicSetting(ctx, o.Topic, "cleanup.policy")})
+	report.Keys.Heaviest = report.Keys.Heaviest[:min(len(report.Keys.Heaviest), topKeys)]
+	return report, nil
+}
+
+// count chooses the ranges, and reads them.
+func (a *analyzer) count(ctx context.Context, recentOffsets int64) (*tally, error) {
+	report := &Report{Topic: a.Topic, TopicID: a.scanner.Topic.ID}
+	if err := a.chooseRanges(ctx, report, recentOffsets); err != nil {
 		return nil, err
 	}
 	t, err := newTally(report)
 	if err != nil {
 		return nil, err
 	}
-	if err := a.read(ctx, t); err != nil {
-		return nil, err
-	}
-	if err := t.finish(cmp.Or(o.TopKeys, DefaultTopKeys)); err != nil {
-		return nil, err
-	}
-	// Without the permission to describe the settings, there is less advice.
-	ctx, cancel := context.WithTimeout(ctx, operate.RequestTimeout)
-	defer cancel()
-	report.Advice = advise(report, a.cluster.TopicSetting(ctx, o.Topic, "max.message.bytes"))
-	return report, nil
+	return t, a.read(ctx, t)
 }
 
 func (a *analyzer) lookUpTopic(ctx context.Context) (kadm.TopicDetail, error) {
@@ -97,12 +112,19 @@ func (a *analyzer) read(ctx context.Context, t *tally) error {
 	done := int64(0)
 	// The patience begins after a failure, since a broker that hangs makes the failure itself take long.
 	var failingSince time.Time
-	onProgress := func(offsets int64) {
+	onProgress := func(offsets int64) error {
 		done += offsets
 		failingSince = time.Time{}
 		if a.Progress != nil {
 			a.Progress(done, t.report.Offsets)
 		}
+		if a.From != nil {
+			return nil
+		}
+		return checkSize(t.report, done, t.readBytes)
+	}
+	if err := onProgress(0); err != nil { // under a quota, the first fetch may take long
+		return err
 	}
 	for topic := a.scanner.Topic; ; {
 		if err := a.readSpans(ctx, topic, spans, onProgress); err != nil {
@@ -133,7 +155,7 @@ func (a *analyzer) read(ctx context.Context, t *tally) error {
 }
 
 // readSpans reads each span from its leader in topic, until it ends or fails.
-func (a *analyzer) readSpans(ctx context.Context, topic kadm.TopicDetail, spans []*scan.Span, onProgress func(offsets int64)) error {
+func (a *analyzer) readSpans(ctx context.Context, topic kadm.TopicDetail, spans []*scan.Span, onProgress func(offsets int64) error) error {
 	var waiting []*scan.Span
 	for _, s := range spans {
 		s.Leader = topic.Partitions[s.Partition].Leader
@@ -162,7 +184,9 @@ func (a *analyzer) readSpans(ctx context.Context, topic kadm.TopicDetail, spans 
 			advance += s.Next
 		}
 		if advance > 0 {
-			onProgress(advance)
+			if err := onProgress(advance); err != nil {
+				return err
+			}
 		}
 		waiting = slices.DeleteFunc(waiting, func(s *scan.Span) bool { return s.Next >= s.End || s.Err != nil })
 	}

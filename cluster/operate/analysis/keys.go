@@ -45,22 +45,29 @@ type keyTally struct {
 
 // occurrence is a record's key and partition. The key is valid only during a call.
 type occurrence struct {
-	hash      uint64
-	key       []byte
-	partition int32
+	hash        uint64
+	key         []byte
+	partition   int32
+	isTombstone bool
 }
 
 // sampledKey is a [tuple.UpdatableSummary]. It gets the bytes of its key only when that is split.
 type sampledKey struct {
 	Key
 	hash uint64
+	// liveIn has bit i set if the last record in Partitions[i] is no tombstone. All further partitions share a bit.
+	liveIn uint16
 }
 
 func (s *sampledKey) Reset()               { *s = sampledKey{} }
 func (s *sampledKey) Clone() tuple.Summary { return new(*s) }
 
 func (s *sampledKey) Update(o occurrence) {
-	s.addPartition(o.partition)
+	bit := uint16(1) << s.addPartition(o.partition)
+	s.liveIn |= bit
+	if o.isTombstone {
+		s.liveIn &^= bit
+	}
 	if s.isSplit() && s.Bytes == nil {
 		s.hash = o.hash
 		s.setBytes(o.key)
@@ -73,18 +80,18 @@ func newKeyTally() (*keyTally, error) {
 	return &keyTally{sample: sample, counters: counters, counted: map[uint64]*Key{}}, cmp.Or(sampleErr, countersErr)
 }
 
-func (t *keyTally) add(hash uint64, key []byte, partition int32) {
-	if err := t.sample.UpdateUint64(hash, occurrence{hash, key, partition}); !errors.Is(err, tuple.ErrHashExceedsTheta) {
+func (t *keyTally) add(o occurrence) {
+	if err := t.sample.UpdateUint64(o.hash, o); !errors.Is(err, tuple.ErrHashExceedsTheta) {
 		t.err = cmp.Or(t.err, err)
 	}
-	k := t.counted[hash]
+	k := t.counted[o.hash]
 	if k == nil {
 		k = &Key{}
-		k.setBytes(key)
-		t.counted[hash] = k
+		k.setBytes(o.key)
+		t.counted[o.hash] = k
 	}
-	k.addPartition(partition)
-	t.err = cmp.Or(t.err, t.counters.Update(int64(hash)))
+	k.addPartition(o.partition)
+	t.err = cmp.Or(t.err, t.counters.Update(int64(o.hash)))
 	// A full sketch drops at least half of its counters at once.
 	if len(t.counted) > t.counters.GetNumActiveItems() {
 		maps.DeleteFunc(t.counted, func(hash uint64, _ *Key) bool { return t.leastRecords(hash) == 0 })
@@ -108,7 +115,7 @@ func (t *keyTally) result(topKeys int, records, withKey int64) (Keys, error) {
 		if k.isSplit() {
 			split[hash] = *k
 		}
-		if low := t.leastRecords(hash); low > margin {
+		if low := t.leastRecords(hash); low > max(margin, 1) {
 			count := Count{Value: low + margin/2, Low: low, High: low + margin}
 			out.Heaviest = append(out.Heaviest, HeavyKey{Key: *k, Records: count, Share: ratio(count.Value, records)})
 		}
@@ -118,8 +125,11 @@ func (t *keyTally) result(topKeys int, records, withKey int64) (Keys, error) {
 	})
 	out.Heaviest = slices.Clone(out.Heaviest[:min(len(out.Heaviest), topKeys)])
 
-	splitInSample := uint32(0)
+	var splitInSample, liveInSample uint32
 	for _, s := range t.sample.All() {
+		if s.liveIn != 0 {
+			liveInSample++
+		}
 		if s.isSplit() {
 			splitInSample++
 			slices.Sort(s.Partitions)
@@ -127,6 +137,7 @@ func (t *keyTally) result(topKeys int, records, withKey int64) (Keys, error) {
 		}
 	}
 	out.Distinct = t.estimate(t.sample.NumRetained(), 0, withKey)
+	out.Live = t.estimate(liveInSample, 0, withKey)
 	out.Split = t.estimate(splitInSample, int64(len(split)), withKey/2)
 	examples := slices.SortedFunc(maps.Values(split), func(a, b Key) int { return bytes.Compare(a.Bytes, b.Bytes) })
 	out.SplitExamples = append(out.SplitExamples, examples[:min(len(examples), maxSplitExamples)]...)
@@ -153,14 +164,17 @@ func (k *Key) setBytes(key []byte) {
 	k.Length = len(key)
 }
 
-func (k *Key) addPartition(partition int32) {
-	switch {
-	case slices.Contains(k.Partitions, partition):
-	case len(k.Partitions) == maxKeyPartitions:
-		k.IsInMore = true
-	default:
-		k.Partitions = append(k.Partitions, partition)
+// addPartition returns the partition's index in Partitions, or maxKeyPartitions if that list is full.
+func (k *Key) addPartition(partition int32) int {
+	if i := slices.Index(k.Partitions, partition); i >= 0 {
+		return i
 	}
+	if len(k.Partitions) == maxKeyPartitions {
+		k.IsInMore = true
+		return maxKeyPartitions
+	}
+	k.Partitions = append(k.Partitions, partition)
+	return len(k.Partitions) - 1
 }
 
 func (k *Key) isSplit() bool { return len(k.Partitions) > 1 }

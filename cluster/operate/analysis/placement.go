@@ -14,6 +14,7 @@ const (
 	maxMisses = 64
 	// minMisses must all fit a former number of partitions. Fewer could do so by chance.
 	minMisses       = 8
+	maxFormerCounts = 3
 	maxMissKeyBytes = 4 << 10
 )
 
@@ -28,7 +29,7 @@ type placementTally struct {
 // candidate is a partitioner, with a uniform sample of the keys that it does not explain.
 type candidate struct {
 	name        string
-	partitionOf func(key []byte, partitions int) int32
+	partitionOf records.Partitioner
 	misses      map[uint64]occurrence // by hash, which is at most maxHash
 	maxHash     uint64
 }
@@ -36,24 +37,30 @@ type candidate struct {
 func newPlacementTally(partitions int) *placementTally {
 	t := &placementTally{partitions: partitions, bySet: make([]int64, 1<<len(records.Partitioners))}
 	for _, name := range slices.Sorted(maps.Keys(records.Partitioners)) {
-		t.candidates = append(t.candidates, candidate{name, records.Partitioners[name], map[uint64]occurrence{}, math.MaxUint64})
+		partitionOf, _ := records.ParsePartitioner(name) // the name is known
+		t.candidates = append(t.candidates, candidate{name, partitionOf, map[uint64]occurrence{}, math.MaxUint64})
 	}
 	return t
 }
 
-func (t *placementTally) add(hash uint64, key []byte, partition int32) {
+func (t *placementTally) add(o occurrence) {
 	if t.partitions == 1 {
 		return
 	}
 	set := 0
 	for i := range t.candidates {
-		if c := &t.candidates[i]; c.partitionOf(key, t.partitions) == partition {
+		if c := &t.candidates[i]; c.explains(o, t.partitions) {
 			set |= 1 << i
 		} else {
-			c.addMiss(occurrence{hash, key, partition})
+			c.addMiss(o)
 		}
 	}
 	t.bySet[set]++
+}
+
+func (c *candidate) explains(o occurrence, partitions int) bool {
+	partition, isHashed := c.partitionOf(o.key, partitions)
+	return !isHashed || partition == o.partition
 }
 
 func (c *candidate) addMiss(o occurrence) {
@@ -97,12 +104,14 @@ func (t *placementTally) result() Placement {
 		return out
 	}
 	for _, c := range t.candidates {
-		if count := c.formerCount(t.partitions); count > 0 {
-			out.Kind, out.Partitioners, out.FormerCount = Grown, []string{c.name}, count
+		if counts := c.formerCounts(t.partitions); counts != nil {
+			out.Kind, out.Partitioners, out.FormerCounts = Grown, []string{c.name}, counts
 			return out
 		}
 	}
-	for size := 2; size <= len(t.candidates); size++ {
+	// Several partitioners would explain a few keys by chance.
+	hasEnoughKeys := slices.ContainsFunc(t.candidates, func(c candidate) bool { return len(c.misses) >= minMisses })
+	for size := 2; hasEnoughKeys && size <= len(t.candidates); size++ {
 		for set := range t.bySet {
 			if bits.OnesCount(uint(set)) == size && t.explainedBy(set) == all {
 				out.Kind, out.Partitioners = Mixed, t.names(set)
@@ -123,16 +132,25 @@ func (t *placementTally) names(set int) (names []string) {
 	return names
 }
 
-// formerCount returns a lower number of partitions with which c explains all its misses; 0: there is none.
-func (c *candidate) formerCount(partitions int) int {
-	if len(c.misses) < minMisses {
-		return 0
-	}
-	misses := slices.Collect(maps.Values(c.misses))
-	for count := 1; count < partitions; count++ {
-		if !slices.ContainsFunc(misses, func(o occurrence) bool { return c.partitionOf(o.key, count) != o.partition }) {
-			return count
+// formerCounts returns lower numbers of partitions with which c explains all its misses; nil: there are none.
+func (c *candidate) formerCounts(partitions int) (counts []int32) {
+	rest := slices.Collect(maps.Values(c.misses))
+	for len(rest) > 0 {
+		if len(c.misses) < minMisses || len(counts) == maxFormerCounts {
+			return nil
 		}
+		best, bestRest := 0, rest
+		for count := 1; count < partitions; count++ {
+			left := slices.DeleteFunc(slices.Clone(rest), func(o occurrence) bool { return c.explains(o, count) })
+			if len(left) < len(bestRest) {
+				best, bestRest = count, left
+			}
+		}
+		if len(rest)-len(bestRest) < minMisses/2 {
+			return nil
+		}
+		counts, rest = append(counts, int32(best)), bestRest
 	}
-	return 0
+	slices.Sort(counts)
+	return counts
 }

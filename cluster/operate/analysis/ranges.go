@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/operate/scan"
-	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 // The most recent part of a topic is about as large as the lower of these limits, and takes seconds to read.
@@ -19,19 +16,15 @@ const (
 	maxRecentBytes   = 256 << 20 // as stored
 )
 
-const (
-	// sizeProbeOffsets is how many of a partition's last offsets show how large its records are. The
-	// very last ones may be markers.
-	sizeProbeOffsets = 16
-	// clockTolerance is how far a record's timestamp may be ahead of this machine's clock.
-	clockTolerance = time.Minute
-)
+// clockTolerance is how far a record's timestamp may be ahead of this machine's clock.
+const clockTolerance = time.Minute
 
 // offsets has an offset for each partition whose leader has answered.
 type offsets map[int32]int64
 
-// chooseRanges sets the partitions of a report with their ranges, and the sums of their offsets.
-func (a *analyzer) chooseRanges(ctx context.Context, r *Report) error {
+// chooseRanges sets the partitions of a report with their ranges, and the sums of their offsets. Without
+// From, the ranges have about recentOffsets together.
+func (a *analyzer) chooseRanges(ctx context.Context, r *Report, recentOffsets int64) error {
 	starts, startErr := a.find(ctx, operate.Position{Kind: operate.AtStart})
 	ends, endErr := a.find(ctx, operate.Position{Kind: operate.AtEnd})
 	// The stable ends come later. So they are below the other ends only if a transaction is open.
@@ -69,7 +62,7 @@ func (a *analyzer) chooseRanges(ctx context.Context, r *Report) error {
 		return failure
 	}
 	if a.From == nil {
-		a.keepRecent(ctx, r.Partitions, failure == nil)
+		a.keepRecent(ctx, r.Partitions, recentOffsets, failure == nil)
 	}
 	r.Offsets = countOffsets(r.Partitions, nil)
 	return ctx.Err()
@@ -102,11 +95,7 @@ func countOffsets(ranges []Partition, froms offsets) (sum int64) {
 
 // keepRecent shortens the ranges to their most recent part. They begin at the same time if possible, so
 // that the skew is that of the recent traffic. The same number of offsets from each would hide it.
-func (a *analyzer) keepRecent(ctx context.Context, ranges []Partition, canSearch bool) {
-	wanted := int64(maxRecentOffsets)
-	if size := a.bytesPerOffset(ctx, ranges); size > 0 {
-		wanted = max(min(wanted, maxRecentBytes/size), 1)
-	}
+func (a *analyzer) keepRecent(ctx context.Context, ranges []Partition, wanted int64, canSearch bool) {
 	if countOffsets(ranges, nil) <= wanted {
 		return
 	}
@@ -117,7 +106,7 @@ func (a *analyzer) keepRecent(ctx context.Context, ranges []Partition, canSearch
 	share := float64(wanted) / float64(countOffsets(ranges, nil))
 	for i := range ranges {
 		p := &ranges[i]
-		p.Start = max(p.Start, p.End-int64(share*float64(p.End-p.Start)+0.5))
+		p.Start = max(p.Start, p.End-int64(math.Ceil(share*float64(p.End-p.Start))))
 	}
 }
 
@@ -151,21 +140,21 @@ func (a *analyzer) narrowByTime(ctx context.Context, ranges []Partition, wanted 
 	}
 }
 
-// bytesPerOffset returns what an offset takes in the last batches of some partitions; 0: it is not known.
-func (a *analyzer) bytesPerOffset(ctx context.Context, ranges []Partition) int64 {
-	var bytes, count int64
-	add := func(h batch.Header) {
-		bytes += int64(h.Size())
-		count += int64(h.LastOffsetDelta()) + 1
+// tooLarge ends the reading of a recent part whose records turn out to be large. They are known only
+// once they are read, and a sample of them could miss the large ones.
+type tooLarge struct{ offsets int64 } // that would fit
+
+func (tooLarge) Error() string { return "the range is too large" }
+
+// checkSize returns tooLarge if the bytes of the offsets that are done foretell twice maxRecentBytes.
+func checkSize(r *Report, done, bytes int64) error {
+	if bytes < maxRecentBytes/4 {
+		return nil
 	}
-	var spans []*scan.Span
-	for _, p := range ranges {
-		if leader := a.scanner.Topic.Partitions[p.Partition].Leader; p.End > p.Start && leader >= 0 && len(spans) < spansPerRound {
-			from := max(p.Start, p.End-sizeProbeOffsets)
-			spans = append(spans, &scan.Span{Partition: p.Partition, Leader: leader, Next: from, Floor: from, End: p.End,
-				Limit: roundBytes / spansPerRound, VisitBatch: add, Visit: func(*kgo.Record) bool { return true }})
-		}
+	fitting := int64(float64(done) * maxRecentBytes / float64(bytes))
+	// A shorter range may have an offset more in each partition, and must still be shorter.
+	if r.Offsets > 2*(fitting+int64(len(r.Partitions))) {
+		return tooLarge{max(fitting, 1)}
 	}
-	a.scanner.Fetch(ctx, spans) // the analysis meets its errors again
-	return bytes / max(count, 1)
+	return nil
 }

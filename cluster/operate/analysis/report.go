@@ -18,6 +18,7 @@ import "time"
 // names never change.
 type Report struct {
 	Topic   string     `json:"topic"`
+	TopicID [16]byte   `json:"-"`
 	Offsets int64      `json:"offsets"`   // in the range
 	InTopic int64      `json:"inTopic"`   // offsets of the whole topic
 	First   *time.Time `json:"firstTime"` // the earliest timestamp of a record; nil: none has one
@@ -67,11 +68,12 @@ func (c Count) IsExact() bool { return c.Low == c.High }
 
 // Keys is the part of a report about the keys that are not null.
 type Keys struct {
-	// The bounds of Distinct and Split are three standard deviations: they hold in 99.7 % of all cases.
+	// The bounds of these counts are three standard deviations: they hold in 99.7 % of all cases.
 	Distinct Count `json:"distinct"`
+	Live     Count `json:"live"`  // keys whose last record in some partition is no tombstone
 	Split    Count `json:"split"` // keys that are in more than one partition
 	// Heaviest has the keys with the most records. The bounds of their counts always hold. A key
-	// whose count is within the error of the sketch is left out.
+	// with one record, or whose count is within the error of the sketch, is left out.
 	Heaviest      []HeavyKey `json:"heaviest"`
 	SplitExamples []Key      `json:"splitExamples"`
 }
@@ -100,7 +102,7 @@ type Placement struct {
 	// Partitioners has those that explain all records; none if Kind is Unknown.
 	Partitioners []string      `json:"partitioners"`
 	Kind         PlacementKind `json:"kind,omitempty"`
-	FormerCount  int           `json:"formerCount,omitempty"` // of partitions, if Kind is Grown
+	FormerCounts []int32       `json:"formerCounts,omitempty"` // of partitions, if Kind is Grown
 }
 
 // PlacementKind says how the partitioners of a [Placement] explain the records.
@@ -109,7 +111,7 @@ type PlacementKind string
 // The kinds of placement.
 const (
 	Consistent PlacementKind = "consistent" // each of them explains all records
-	Grown      PlacementKind = "grown"      // it does so with a former number of partitions for some records
+	Grown      PlacementKind = "grown"      // it does so with former numbers of partitions for some records
 	Mixed      PlacementKind = "mixed"      // they do so only together
 	Unknown    PlacementKind = "unknown"
 )
@@ -122,7 +124,7 @@ type Sizes struct {
 	P99       int64       `json:"p99"`
 	P999      int64       `json:"p999"`
 	Largest   *Largest    `json:"largest"`   // nil: there are no records
-	Histogram []SizeClass `json:"histogram"` // from the class of the smallest record to that of the largest
+	Histogram []SizeClass `json:"histogram"` // from 16 bytes to 1 MiB, or to the largest record
 }
 
 // Largest is the largest record.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
-	"slices"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -19,6 +18,9 @@ const (
 	// Each zstdSampleStep-th of the uncompressed batches is compressed on trial, up to zstdSampleBytes.
 	zstdSampleStep  = 16
 	zstdSampleBytes = 8 << 20
+
+	// A histogram reaches at least to the default limit of a batch, which puts the sizes in proportion.
+	firstSizeClass, lastUsualSizeClass = 4, 20
 )
 
 // tally counts batches and records into a report.
@@ -31,6 +33,7 @@ type tally struct {
 	sizeClasses  [32]int64 // class i has the records of up to 2^i bytes
 	first, last  int64     // timestamps; last is -1 while there is none
 	leftOut      int64     // offsets that were not read
+	readBytes    int64     // of all batches, as stored
 	batchRecords int64
 	plainBytes   int64
 	trial        struct {
@@ -49,6 +52,7 @@ func newTally(r *Report) (*tally, error) {
 
 // addBatch counts the part of a batch from floor to the end of the partition's range.
 func (t *tally) addBatch(p *Partition, h batch.Header, floor int64, isAborted bool) {
+	t.readBytes += int64(h.Size())
 	inRange := min(int64(h.NextOffset()), p.End) - max(int64(h.BaseOffset()), floor)
 	count := min(int64(h.Count()), inRange)
 	switch {
@@ -119,7 +123,7 @@ func (t *tally) addRecord(p *Partition, offset, millis int64, key, value []byte,
 	p.Records++
 	p.Bytes += size
 	_ = t.sizes.RecordValue(size) // no batch is larger than the histogram's range
-	t.sizeClasses[bits.Len64(uint64(max(size, 1)-1))]++
+	t.sizeClasses[bits.Len64(uint64(max(size, 1<<firstSizeClass)-1))]++
 	if r.Sizes.Largest == nil || size > r.Sizes.Largest.Bytes {
 		r.Sizes.Largest = &Largest{Bytes: size, Partition: p.Partition, Offset: offset}
 	}
@@ -134,9 +138,9 @@ func (t *tally) addRecord(p *Partition, offset, millis int64, key, value []byte,
 	if value == nil {
 		r.Tombstones++
 	}
-	hash := hashKey(key)
-	t.keys.add(hash, key, p.Partition)
-	t.placement.add(hash, key, p.Partition)
+	o := occurrence{hash: hashKey(key), key: key, partition: p.Partition, isTombstone: value == nil}
+	t.keys.add(o)
+	t.placement.add(o)
 }
 
 // maxMillis is in the year 9999. JSON has no form for later times, such as those of a producer that
@@ -171,8 +175,10 @@ func (t *tally) finish(topKeys int) (err error) {
 	r.Placement = t.placement.result()
 	r.Keys, err = t.keys.result(topKeys, r.Records, r.Records-r.WithoutKey)
 	// The sample may miss a few split keys, but a hash that explains all records proves that there are none.
+	// Only the empty key can be split then.
 	if r.Placement.Kind == Consistent || len(r.Partitions) == 1 {
-		r.Keys.Split = Count{}
+		n := int64(len(r.Keys.SplitExamples))
+		r.Keys.Split = Count{n, n, n}
 	}
 	return err
 }
@@ -185,8 +191,7 @@ func (t *tally) finishSizes() {
 	}
 	percentile := func(p float64) int64 { return min(t.sizes.ValueAtPercentile(p), s.Largest.Bytes) }
 	s.P50, s.P90, s.P99, s.P999 = percentile(50), percentile(90), percentile(99), percentile(99.9)
-	smallest := slices.IndexFunc(t.sizeClasses[:], func(n int64) bool { return n > 0 })
-	for i := smallest; i == smallest || 1<<(i-1) < s.Largest.Bytes; i++ {
+	for i := firstSizeClass; i <= lastUsualSizeClass || 1<<(i-1) < s.Largest.Bytes; i++ {
 		s.Histogram = append(s.Histogram, SizeClass{UpTo: 1 << i, Records: t.sizeClasses[i]})
 	}
 }

@@ -40,7 +40,7 @@ func (t *tally) mustFinish(test *testing.T) *Report {
 	if err := t.finish(DefaultTopKeys); err != nil {
 		test.Fatal(err)
 	}
-	t.report.Advice = advise(t.report, "")
+	t.report.Advice = advise(t.report, settings{cleanupPolicy: "compact"})
 	return t.report
 }
 
@@ -103,6 +103,7 @@ func TestAdviceOnSkewNamesItsCause(t *testing.T) {
 		"hot-key":    func(t *tally, i int) { t.putBy("crc32", fmt.Sprint(i*(i%2))) },
 		"few-keys":   func(t *tally, i int) { t.putBy("fnv1a", fmt.Sprint(i%5)) },
 		"skew":       func(t *tally, i int) { t.put(fmt.Sprint(i), int32(i%3)) },
+		"moved-keys": func(t *tally, i int) { t.put(fmt.Sprint(i), records.Partitioners["crc32"](fmt.Append(nil, i), 11)) },
 		"split-keys": func(t *tally, i int) { t.put(fmt.Sprint(i/2), int32(i%12)) },
 	} {
 		tally := emptyTally(t, 12)
@@ -170,12 +171,45 @@ func TestABatchThatExpandsTooFarIsNamed(t *testing.T) {
 func TestOddKeysAndTimesHaveJSON(t *testing.T) {
 	tally := emptyTally(t, 1)
 	for _, key := range []string{"", "\xff\x00", "x" + strings.Repeat("\u00e9", 100)} {
+		tally.addRecord(&tally.report.Partitions[0], 0, -1, []byte(key), []byte{}, 0)
 		tally.addRecord(&tally.report.Partitions[0], 0, 1_800_000_000_000_000, []byte(key), nil, 0)
 	}
 	text, err := json.Marshal(tally.mustFinish(t))
 	for _, want := range []string{`"text":"","length":0`, `"base64":"/wA="`, "\u00e9" + `","length":201`, `"lastTime":null`, `"tombstones":3`} {
 		if err != nil || !strings.Contains(string(text), want) {
 			t.Errorf("the JSON is %s (%v), want %s in it", text, err, want)
+		}
+	}
+}
+
+func TestPlacementNamesNoWrongCause(t *testing.T) {
+	murmur2 := func(key string, partitions int) int32 {
+		return records.Partitioners["murmur2"]([]byte(key), partitions)
+	}
+	for want, fill := range map[string]func(t *tally){
+		"grown [murmur2] [3 5], 3 and 5 partitions": func(t *tally) {
+			for i := range 900 {
+				t.put(fmt.Sprint(i), murmur2(fmt.Sprint(i), []int{3, 5, 8}[i%3]))
+			}
+		},
+		"unknown [] [], by itself": func(t *tally) {
+			t.putBy("crc32", "a")
+			t.putBy("murmur2", "a")
+			t.putBy("fnv1a", "a")
+		},
+		"consistent [crc32] [], the empty key": func(t *tally) {
+			for i := range 100 {
+				t.putBy("crc32", fmt.Sprint(i))
+				t.put("", int32(i%8))
+			}
+		},
+	} {
+		tally := emptyTally(t, 8)
+		fill(tally)
+		r := tally.mustFinish(t)
+		placement, advice, _ := strings.Cut(want, ", ")
+		if p := r.Placement; fmt.Sprint(p.Kind, " ", p.Partitioners, p.FormerCounts) != placement || !strings.Contains(fmt.Sprint(r.Advice), advice) {
+			t.Errorf("the placement is %+v with the advice %+v, want %s", p, r.Advice, want)
 		}
 	}
 }

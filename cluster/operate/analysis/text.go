@@ -15,7 +15,7 @@ import (
 // Fact is a line of a report's summary, for the command and the console alike.
 type Fact struct{ Label, Value, Detail string }
 
-// Facts returns the summary of a report.
+// Facts returns the summary of a report. The first one is about its range.
 func (r *Report) Facts() []Fact {
 	facts := []Fact{r.rangeFact(), r.recordsFact()}
 	if r.Records == 0 {
@@ -25,6 +25,9 @@ func (r *Report) Facts() []Fact {
 	facts = append(facts,
 		Fact{"Tombstones", plural.Thousands(r.Tombstones), ""},
 		Fact{"Distinct keys", keys.Distinct.String(), joinDetails(keys.Distinct.remark(), some(r.WithoutKey, "record", " without a key"))})
+	if r.Tombstones > 0 {
+		facts = append(facts, Fact{"Live keys", keys.Live.String(), joinDetails("not deleted by a tombstone", keys.Live.remark())})
+	}
 	if r.Placement.Kind != "" {
 		facts = append(facts, r.placementFact(), Fact{"Keys in several partitions", keys.Split.String(), keys.Split.remark()})
 	}
@@ -38,7 +41,7 @@ func (r *Report) Facts() []Fact {
 	if b := r.Batches; b.Count > 0 {
 		facts = append(facts,
 			Fact{"Records per batch", fmt.Sprintf("%.1f", b.RecordsPerBatch), fmt.Sprintf("%s %s of %s on average", plural.Thousands(b.Count), plural.Pick(b.Count, "batch", "batches"), size(b.StoredBytes/b.Count))},
-			Fact{"Compression ratio", fmt.Sprintf("%.1f", b.CompressionRatio), formatShares(b.Codecs, b.Count)})
+			Fact{"Compression ratio", fmt.Sprintf("%.1f", b.CompressionRatio), "codecs: " + formatShares(b.Codecs, b.Count)})
 	}
 	return facts
 }
@@ -77,13 +80,19 @@ func (r *Report) placementFact() Fact {
 		f.Detail = "explains the partition of every key"
 	case Grown:
 		f.Value = p.Partitioners[0]
-		f.Detail = fmt.Sprintf("%s of the records are placed as in a topic with %s", Percent(1-p.Explained[f.Value]), counted(int64(p.FormerCount), "partition"))
+		f.Detail = "older records are placed as in a topic with " + p.formerSizes()
 	case Mixed:
 		f.Value = strings.Join(p.Partitioners, " and ")
 	default:
 		f.Value = "unknown"
 	}
 	return f
+}
+
+// formerSizes returns the former numbers of partitions in words: 3 and 5 partitions.
+func (p Placement) formerSizes() string {
+	last := p.FormerCounts[len(p.FormerCounts)-1]
+	return strings.ReplaceAll(operate.FormatIDs(p.FormerCounts), ",", " and ") + " " + plural.Noun(last, "partition")
 }
 
 // IsWhole reports whether the range has all that a read_committed consumer can read of the topic.

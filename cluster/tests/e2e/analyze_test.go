@@ -70,6 +70,7 @@ func checkAnalyses(t *testing.T, seeds []string, kill func(broker int32)) {
 	run("compacted", 2, compacted, (*analyzed).testCompacted)
 	run("transactional", 3, nil, (*analyzed).testTransactional)
 	run("grown", 4, nil, (*analyzed).testGrown)
+	run("large", 1, nil, (*analyzed).testLarge)
 	run("recent", 4, nil, func(a *analyzed) {
 		a.testRecent()
 		a.testFailover(kill)
@@ -153,6 +154,11 @@ func (a *analyzed) compare(r *analysis.Report) {
 	largest := map[analysis.Largest]bool{}
 	byPartition := make([]int64, len(r.Partitions))
 	counts, homes, split := map[string]int64{}, map[string]int32{}, map[string]bool{}
+	type place struct {
+		key       string
+		partition int32
+	}
+	isLive := map[place]bool{}
 	a.consume(r, func(record *kgo.Record) {
 		n := int64(len(record.Key) + len(record.Value))
 		for _, h := range record.Headers {
@@ -176,6 +182,7 @@ func (a *analyzed) compare(r *analysis.Report) {
 			split[key] = true
 		}
 		homes[key] = record.Partition
+		isLive[place{key, record.Partition}] = record.Value != nil
 	})
 	slices.Sort(sizes)
 	got, want := fmt.Sprint(r.Records, r.Tombstones, r.WithoutKey, r.Bytes, r.Sizes.Largest.Bytes), fmt.Sprint(len(sizes), tombstones, withoutKey, size, slices.Max(sizes))
@@ -194,6 +201,13 @@ func (a *analyzed) compare(r *analysis.Report) {
 		}
 	}
 	wantWithin("distinct keys", r.Keys.Distinct, int64(len(counts)))
+	live := map[string]bool{}
+	for at, is := range isLive {
+		if is {
+			live[at.key] = true
+		}
+	}
+	wantWithin("live keys", r.Keys.Live, int64(len(live)))
 	wantWithin("split keys", r.Keys.Split, int64(len(split)))
 	for _, k := range r.Keys.Heaviest {
 		wantWithin("records of "+string(k.Key.Bytes), k.Records, counts[string(k.Key.Bytes)])
@@ -343,7 +357,7 @@ func (a *analyzed) testGrown() {
 		return nil
 	})
 	a.compare(r)
-	if p := r.Placement; p.Kind != analysis.Grown || p.FormerCount != 4 || !strings.Contains(r.Advice[0].Text, "had 4 partitions") {
+	if p := r.Placement; p.Kind != analysis.Grown || fmt.Sprint(p.FormerCounts) != "[4]" || !strings.Contains(r.Advice[0].Text, "had 4 partitions") {
 		a.Errorf("the placement is %+v with the advice %+v, want murmur2 with formerly 4 partitions", p, r.Advice)
 	}
 	topic, err := operate.NewClient(c).Topic(a.Context(), a.topic)
@@ -373,6 +387,18 @@ func (a *analyzed) testRecent() {
 	a.write(c, 1, func(int) *kgo.Record { return &kgo.Record{Partition: 1, Timestamp: time.Now().Add(30 * time.Minute)} })
 	if r := a.analyze(nil, nil); r.Partitions[3].Records != (old+recent/4)/2 {
 		a.Errorf("the partitions are %+v, want half of each", r.Partitions)
+	}
+}
+
+// The default range is limited in bytes too, even if the last records are small.
+func (a *analyzed) testLarge() {
+	large := make([]byte, 900_000)
+	c := a.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(50))
+	// The large records make the offsets of the small ones foretell nine gigabytes.
+	a.write(c, 80, func(int) *kgo.Record { return &kgo.Record{Value: large} })
+	a.write(c, 10_000, func(int) *kgo.Record { return &kgo.Record{} })
+	if r := a.analyze(nil, nil); r.IsWhole() || r.Records == 0 || r.Partitions[0].End != 10_080 {
+		a.Errorf("the range is %+v, want the last records only", r.Partitions)
 	}
 }
 

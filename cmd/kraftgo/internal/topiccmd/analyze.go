@@ -2,6 +2,7 @@ package topiccmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,8 +23,8 @@ import (
 
 const analyzeHelp = `
 
-Reads the most recent part of a topic as a read_committed consumer, and commits nothing. That part has up to a million offsets
-or about 270 MB. PLACE is start, end, offset:N or a time. The memory does not grow with the topic: beyond about 50,000 distinct keys,
+Reads the most recent part of a topic as a read_committed consumer, and commits nothing. That part has up to a million offsets,
+and fewer if they exceed about 500 MB. PLACE is start, end, offset:N or a time. The memory does not grow with the topic: beyond about 50,000 distinct keys,
 figures about keys are estimates, and are shown with their bounds. All other counts are exact.
 
 The exit code is 2 if a partition could not be read completely; advice does not change it.`
@@ -62,6 +63,9 @@ func topicAnalyze(c *cli.Context) error {
 			}
 		}
 		report, err := analysis.Analyze(c.Context, s.Client, options)
+		if errors.Is(err, context.Canceled) {
+			return errors.New("interrupted; --from chooses a shorter range")
+		}
 		if err != nil {
 			return err
 		}
