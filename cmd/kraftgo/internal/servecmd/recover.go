@@ -78,7 +78,9 @@ func recoverNode(c *cli.Context) error {
 		return err
 	}
 	fmt.Fprintf(c.App.Writer, "recovered %s\n", name)
-	fmt.Fprintf(c.App.ErrWriter, "\nBroker %d is the only voter now. What was there before is kept in %s.\nNext:\n  kraftgo start --data %s\n  kraftgo cluster recover --data DIR --follow %s   # on every other node that is left, before it starts\n  kraftgo node remove BROKER --force   # for every broker that is gone: what only it held is lost, the rest gets leaders\n",
+	fmt.Fprintf(c.App.ErrWriter, "\nBroker %d is the only voter now. What was there before is kept in %s.\nNext:\n  kraftgo start --data %s\n"+
+		"On every other node that is left, before it starts:\n  kraftgo cluster recover --data DIR --follow %s\n"+
+		"For every broker that is gone; what only it held is lost, and the rest gets leaders:\n  kraftgo node remove BROKER --force\n",
 		report.Broker, kept, escape.Word(dir), escape.Word(name))
 	return nil
 }

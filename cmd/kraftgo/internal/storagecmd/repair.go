@@ -128,7 +128,7 @@ func (p *repairPrinter) run(plans []*inspect.Plan) error {
 	}
 	fmt.Fprintf(p.c.App.ErrWriter, "Next:\n  kraftgo start --data %s\n", escape.Word(filepath.Dir(p.repair.Directory())))
 	if len(suspects) > 0 {
-		fmt.Fprintf(p.c.App.ErrWriter, "  kraftgo topic elect %s   # once the node runs: a replica that has lost records leads only if an operator says so\n", escape.Arguments(suspects, "--unclean"))
+		fmt.Fprintf(p.c.App.ErrWriter, "A replica that has lost records leads only if an operator says so. Once the node runs:\n  kraftgo topic elect %s\n", escape.Arguments(suspects, "--unclean"))
 	}
 	return p.err
 }
