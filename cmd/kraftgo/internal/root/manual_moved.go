@@ -50,6 +50,12 @@ var movedSections = map[string]string{
 	"operations#upgrades":                         "upgrading#steps",
 	"production#clients-and-the-loss-of-a-broker": "clients#quick-failover",
 
+	"upgrading#release-02-level-2": "older-releases#release-02-level-2",
+	"upgrading#release-03-level-3": "older-releases#release-03-level-3",
+	"upgrading#release-04-level-4": "older-releases#release-04-level-4",
+	"upgrading#release-05-level-5": "older-releases#release-05-level-5",
+	"upgrading#release-06-level-6": "older-releases#release-06-level-6",
+
 	"apply#rights":                                  "apply#required-acls",
 	"architecture#evidence-for-the-health":          "architecture#other-paths",
 	"architecture#notes-in-the-metadata":            "architecture#metadata-annotations",
