@@ -3,12 +3,18 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // scaleCommand measures a cluster of many real nodes on this machine: idle, and then with the death of a
@@ -45,16 +51,19 @@ func scaleCommand(args []string) (err error) {
 	}
 	fmt.Printf("| an idle node | %.1f %% of a core, %d MB of anonymous memory |\n", 100*share/float64(*nodes), anonymous/int64(*nodes)/1e6)
 
-	// Each node leads one of the partitions that are written to, so the pause is that of a failover.
 	f := failover{partitions: *nodes, rate: 10}
 	for i, e := range outages[:2] {
+		topic := fmt.Sprint("busy-", i)
 		kill := e.bySignal(func(id int32, s syscall.Signal) error {
 			if !e.controller {
 				id = int32(*nodes) // it is no voter, so the quorum outlasts both deaths
 			}
+			if err := checkLeads(b, id, topic); err != nil {
+				return err
+			}
 			return syscall.Kill(b.pids[id-1], s) // the nodes have joined in the order of their ids
 		})
-		gap, verdict, err := f.measureOutage(b, fmt.Sprint("busy-", i), e, kill)
+		gap, verdict, err := f.measureOutage(b, topic, e, kill)
 		if err != nil {
 			return fmt.Errorf("%s: %w", e.name, err)
 		}
@@ -64,4 +73,18 @@ func scaleCommand(args []string) (err error) {
 		fmt.Printf("| %s: the longest pause of a partition | %.2f s |\n", e.name, gap.Seconds())
 	}
 	return nil
+}
+
+// checkLeads returns an error unless a broker leads a partition of a topic. Its death would otherwise pause none.
+func checkLeads(b *broker, id int32, topic string) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(b.addr, ",")...))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	topics, err := kadm.NewClient(client).ListTopics(context.Background(), topic)
+	if err == nil && !slices.ContainsFunc(topics[topic].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader == id }) {
+		err = fmt.Errorf("broker %d leads no partition of %s", id, topic)
+	}
+	return err
 }
