@@ -139,7 +139,7 @@ func TestStorageRepair(t *testing.T) {
 		t.Fatal("without --yes the command has changed files")
 	}
 	out, errs, code = sh.Run("", "storage", "repair", node.Dir(), "--yes", "--format", "json")
-	if code != 0 || !strings.Contains(errs, "kraftgo start --data "+node.Dir()+"\n  kraftgo topic elect __consumer_offsets:0 orders:0 table:0 --unclean") {
+	if code != 0 || !strings.Contains(errs, "kraftgo start --data "+node.Dir()+"\n") || !strings.HasSuffix(errs, "\n  kraftgo topic elect __consumer_offsets:0 orders:0 table:0 --unclean\n") {
 		t.Fatalf("exit %d; want the next steps, got\n%s%s", code, out, errs)
 	}
 	for _, line := range parseLines(t, out) {
