@@ -254,7 +254,7 @@ console-records RECORDS="1000000":
 console-users USERS="1000":
     CONSOLE_USERS={{USERS}} .ci/gotest ./cluster/tests/e2e -run ManyUsersOfTheConsole -v
 
-# all figures of the README in one table, ours and Kafka's; takes over an hour and 10 GB of disk (needs Java, Maven and Python)
+# the main figures of the README in one table, ours and Kafka's; takes 40 minutes or more and 10 GB of disk (needs Java, Maven and Python)
 [group('benchmarks')]
 bench-headline *ARGS: build
     go run ./cmd/bench headline -kraftgo bin/kraftgo {{ARGS}}
