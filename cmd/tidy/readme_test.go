@@ -87,8 +87,8 @@ func read(t *testing.T, name string) string {
 	return string(b)
 }
 
-// Links in the README and in the manual lead to files and headings that exist.
-func TestLinksResolve(t *testing.T) {
+// documents returns the paths of the README and of the manual's pages.
+func documents(t *testing.T) []string {
 	pages := []string{"README.md"}
 	names, err := fs.Glob(os.DirFS(filepath.Join(root, manual)), "*.md")
 	if err != nil {
@@ -97,8 +97,13 @@ func TestLinksResolve(t *testing.T) {
 	for _, file := range names {
 		pages = append(pages, path.Join(manual, file))
 	}
+	return pages
+}
+
+// Links in the README and in the manual lead to files and headings that exist.
+func TestLinksResolve(t *testing.T) {
 	found := 0
-	for _, page := range pages {
+	for _, page := range documents(t) {
 		for _, m := range regexp.MustCompile(`\]\(([^)\s]+)\)`).FindAllStringSubmatch(withoutCode(read(t, page)), -1) {
 			if strings.Contains(m[1], "://") {
 				continue
