@@ -27,6 +27,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
@@ -352,7 +353,7 @@ func (r *consumeRun) readEndFlags(c *cli.Context, now time.Time) error {
 // prepare checks that the topics and partitions exist, and sets r.readable and r.leaderless. With
 // --until or --last it also sets r.ends.
 func (r *consumeRun) prepare(s *connection.Session) error {
-	details, err := r.lookUpTopics(s)
+	details, err := r.lookUpLeaders(s)
 	if err != nil {
 		return err
 	}
@@ -381,6 +382,26 @@ func (r *consumeRun) prepare(s *connection.Session) error {
 		r.ends, err = findEndOffsets(s, r)
 	}
 	return err
+}
+
+// electionWait is how long a run waits for partitions without a leader. A single node that has lost
+// power, for example, elects some of its leaders just after it is ready.
+const electionWait = 2 * time.Second
+
+// lookUpLeaders is lookUpTopics, repeated while an election may be under way.
+func (r *consumeRun) lookUpLeaders(s *connection.Session) ([]kadm.TopicDetail, error) {
+	lacksLeader := func(t kadm.TopicDetail) bool {
+		return slices.ContainsFunc(t.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader < 0 })
+	}
+	for deadline := time.Now().Add(electionWait); ; {
+		details, err := r.lookUpTopics(s)
+		if err != nil || !slices.ContainsFunc(details, lacksLeader) || time.Now().After(deadline) || !backoff.Sleep(s.Ctx, electionWait/20) {
+			return details, err
+		}
+		for _, t := range details {
+			s.Client.PurgeTopicsFromClient(t.Topic) // it would answer from its cache
+		}
+	}
 }
 
 // lookUpTopics returns the topics that the run reads. With --regex, these are the topics that match
