@@ -215,13 +215,14 @@ func BeginShutdown(m *metadata.Image, id wire.BrokerID) []metadata.Record {
 	state := &metadata.BrokerState{Broker: id, Epoch: b.Epoch, ShuttingDown: true}
 	one := []wire.BrokerID{id}
 	e := newElectionRules(m.With(state))
-	records := e.planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+	e.stopping = one
+	records := e.planChanges(func(t *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
 		want := unchanged(p)
 		if p.Leader == id && slices.ContainsFunc(p.ISR, e.live) {
 			return want, true // the leader leaves the ISR when it is replaced
 		}
 		want.isr = without(p.ISR, one)
-		return want, slices.Contains(p.ISR, id)
+		return want, slices.Contains(p.ISR, id) || e.strandsConsumers(t.Name, p, want.isr)
 	})
 	// Drop the changes that leave a partition without a leader: this broker continues to lead it.
 	records = slices.DeleteFunc(records, func(r metadata.Record) bool {
@@ -243,10 +244,14 @@ func Fence(m *metadata.Image, id wire.BrokerID, shutdown bool) []metadata.Record
 	}
 	state := &metadata.BrokerState{Broker: id, Epoch: b.Epoch, Fenced: true, ShuttingDown: shutdown}
 	one := []wire.BrokerID{id}
-	return append([]metadata.Record{state}, newElectionRules(m.With(state)).planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+	e := newElectionRules(m.With(state))
+	if b.Live() {
+		e.stopping = one
+	}
+	return append([]metadata.Record{state}, e.planChanges(func(t *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
 		want := unchanged(p)
 		want.isr = without(p.ISR, one)
-		return want, slices.Contains(p.ISR, id)
+		return want, slices.Contains(p.ISR, id) || e.strandsConsumers(t.Name, p, want.isr)
 	})...)
 }
 

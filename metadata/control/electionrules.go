@@ -28,6 +28,7 @@ type electionRules struct {
 
 	conditions map[wire.BrokerID]condition.Set // of the brokers that have any
 	topicNames []string                        // the topics that planChanges goes through; nil: all
+	stopping   []wire.BrokerID                 // the brokers that were live before this plan, and are not after it
 }
 
 func newElectionRules(m *metadata.Image) *electionRules {

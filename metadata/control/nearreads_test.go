@@ -35,3 +35,20 @@ func TestTheSelectorOfALeadersStartCounts(t *testing.T) {
 		}
 	}
 }
+
+// A follower whose disk hangs leaves the ISR, keeps its consumers waiting, and stops seconds later.
+func TestAFollowerOutsideTheISRRaisesTheEpochOnceWhenItStops(t *testing.T) {
+	for _, shutsDown := range []bool{false, true} {
+		s := newStateWithTopic(t, 3, &metadata.PartitionRecord{Replicas: ids(1, 2, 3), ISR: ids(1, 3), Leader: 1})
+		s.commit(&metadata.ConfigRecord{Resource: allBrokers, Name: "replica.selector.class", Value: new(config.RackAwareSelector)})
+		s.image().Broker(2).Rack = new("b")
+		before := s.partition().LeaderEpoch
+		if shutsDown {
+			s.commit(BeginShutdown(s.image(), 2)...)
+		}
+		s.commit(Fence(s.image(), 2, shutsDown)...)
+		if p := s.partition(); p.LeaderEpoch != before+1 || p.Leader != 1 {
+			t.Errorf("after a shutdown (%t) or a crash, the partition is %+v; want the same leader in the epoch %d", shutsDown, p, before+1)
+		}
+	}
+}
