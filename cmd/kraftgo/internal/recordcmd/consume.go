@@ -393,23 +393,22 @@ func (r *consumeRun) lookUpLeaders(s *connection.Session) ([]kadm.TopicDetail, e
 	lacksLeader := func(t kadm.TopicDetail) bool {
 		return slices.ContainsFunc(t.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader < 0 })
 	}
+	ctx := s.Ctx
 	for deadline := time.Now().Add(electionWait); ; {
-		details, err := r.lookUpTopics(s)
+		details, err := r.lookUpTopics(ctx, s)
 		if err != nil || !slices.ContainsFunc(details, lacksLeader) || time.Now().After(deadline) || !backoff.Sleep(s.Ctx, electionWait/20) {
 			return details, err
 		}
-		for _, t := range details {
-			s.Client.PurgeTopicsFromClient(t.Topic) // it would answer from its cache
-		}
+		ctx = kadm.WithAuthorizedOps(s.Ctx) // the client answers no such request from its cache
 	}
 }
 
 // lookUpTopics returns the topics that the run reads. With --regex, these are the topics that match
 // now.
-func (r *consumeRun) lookUpTopics(s *connection.Session) (out []kadm.TopicDetail, err error) {
+func (r *consumeRun) lookUpTopics(ctx context.Context, s *connection.Session) (out []kadm.TopicDetail, err error) {
 	if !r.regex {
 		for _, topic := range r.topics {
-			detail, err := s.Cluster.Topic(s.Ctx, topic)
+			detail, err := s.Cluster.Topic(ctx, topic)
 			if err != nil {
 				return nil, err
 			}
@@ -417,7 +416,7 @@ func (r *consumeRun) lookUpTopics(s *connection.Session) (out []kadm.TopicDetail
 		}
 		return out, nil
 	}
-	all, err := s.Admin.ListTopics(s.Ctx)
+	all, err := s.Admin.ListTopics(ctx)
 	if err != nil {
 		return nil, operate.WrapError("list topics", err)
 	}

@@ -119,7 +119,7 @@ func (r *shareRun) wants(n int) bool { return r.limit == 0 || r.printed+n <= r.l
 
 // prepareGroup checks the topics and the group, and carries out --from.
 func (r *shareRun) prepareGroup(s *connection.Session) error {
-	details, err := r.lookUpTopics(s)
+	details, err := r.lookUpTopics(s.Ctx, s)
 	if err != nil {
 		return err
 	}
