@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 )
 
 // bitsFlip is the name of the [simFamily] whose nodes have raft's files.
@@ -19,15 +23,11 @@ const bitsFlip = "bits of the metadata flip"
 func (s *simulation) flipMetadataBit(x *simNode) (undo func()) {
 	x.kill()
 	name, intact := s.drawFile(x.dir)
-	flipped := bytes.Clone(intact)
-	// raft.db is mostly zeros that nothing reads.
-	at := s.random.IntN(len(flipped))
-	for try := 0; try < 100 && flipped[at] == 0; try++ {
-		at = s.random.IntN(len(flipped))
+	s.writeWithFlippedBit(name, intact)
+	// The simulated network has no names. Gossip would ask the machine's resolver, outside of the simulation.
+	for slices.ContainsFunc(datadir.KnownPeers(x.dir), hasHostName) {
+		s.writeWithFlippedBit(name, intact)
 	}
-	flipped[at] ^= 1 << s.random.IntN(8)
-	fmt.Fprintf(s, "--- byte %d of %s becomes %#x\n", at, name, flipped[at])
-	s.writeFile(name, flipped)
 	return func() {
 		x.flipped = name
 		if strings.Contains(name, "/snapshots/") {
@@ -43,6 +43,24 @@ func (s *simulation) flipMetadataBit(x *simNode) (undo func()) {
 			x.start(asMember)
 		}
 	}
+}
+
+func (s *simulation) writeWithFlippedBit(name string, intact []byte) {
+	flipped := bytes.Clone(intact)
+	// raft.db is mostly zeros that nothing reads.
+	at := s.random.IntN(len(flipped))
+	for try := 0; try < 100 && flipped[at] == 0; try++ {
+		at = s.random.IntN(len(flipped))
+	}
+	flipped[at] ^= 1 << s.random.IntN(8)
+	fmt.Fprintf(s, "--- the intact %s gets %#x as byte %d\n", name, flipped[at], at)
+	s.writeFile(name, flipped)
+}
+
+// hasHostName reports whether an address is HOST:PORT with a host that is no IP address.
+func hasHostName(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	return err == nil && net.ParseIP(host) == nil
 }
 
 // drawFile returns a random file below dir that is not empty.
