@@ -56,7 +56,7 @@ func TestTheSuggestedSkipSkipsOnlyItsRecord(t *testing.T) {
 	command = suggestedSkip(q.Want("group skip GROUP --topic TOPIC -p 0 --offset 3", 0, `value "d"`, "also drops 3 records before offset 3", "--max-records 4"))
 	q.Want("group skip GROUP --offset 3 --max-records 3 --yes", 2, "nothing was changed")
 	wantOffsets(q, "TOPIC,0,0\n")
-	q.Must(command)
+	q.Want(command, 0, "skipped the records;")
 	wantOffsets(q, "TOPIC,0,4\n")
 
 	q.Want("group skip GROUP --offset 6", 2, "its offsets are 0 to 5")

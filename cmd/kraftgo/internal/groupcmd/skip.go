@@ -145,7 +145,7 @@ func groupSkip(c *cli.Context) error {
 		}
 		output.PrintWarnings(c, report.Warnings)
 		if !report.DryRun {
-			output.PrintNote(c, "skipped the record; the group goes on at offset %d", plan.New)
+			output.PrintNote(c, "skipped the %s; the group goes on at offset %d", plural.Pick(plan.Before+1, "record", "records"), plan.New)
 			return nil
 		}
 		if query.Offset == nil {
