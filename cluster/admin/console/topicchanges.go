@@ -192,7 +192,7 @@ func planPartitions(ctx context.Context, v *visit, form url.Values) (*change, er
 	}
 	return &change{
 		summary: fmt.Sprintf("The topic will have %d partitions instead of %d. They cannot be removed again, and new records of a key may go to another partition than its old ones.", n, len(t.Partitions)),
-		notes:   v.cluster.NewPartitionWarnings(ctx)[t.Topic],
+		notes:   v.cluster.NewPartitionWarnings(ctx, t.Topic)[t.Topic],
 		button:  "Add partitions", Done: fmt.Sprintf("The topic has %d partitions now.", n), next: topicURL(t.Topic),
 		Command: v.command("topic alter", []string{t.Topic}, flag("partitions", itoa(n))),
 		apply:   func(ctx context.Context) error { return v.cluster.AlterTopic(ctx, t.Topic, nil, int(n)) },

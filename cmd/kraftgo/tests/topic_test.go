@@ -115,3 +115,15 @@ func TestListTakesPatterns(t *testing.T) {
 	sh.Ends(t, 0, "", "topic list b --details --format json", "[]", "no topic matches")
 	sh.Ends(t, 1, "", "topic list --regex (", "missing closing")
 }
+
+func TestGrowingACompactedTopicWarns(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	q := sh.NewQueue(t)
+	if _, stderr, _ := sh.Run("", q.Words("topic alter TOPIC --partitions 2")...); stderr != "" {
+		t.Errorf("got %q, want no warning for a topic that is not compacted", stderr)
+	}
+	q.Must("topic alter TOPIC --config cleanup.policy=compact,delete")
+	q.Want("topic alter TOPIC --partitions 3", 0, "topic TOPIC is compacted", "kraftgo topic copy")
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -50,7 +49,7 @@ func (p *planner) planTopics(ctx context.Context) error {
 	}
 	replicas := p.replicaCounts(ctx, details)
 	var mirrorOf map[string]string
-	partitionWarnings := sync.OnceValue(func() map[string][]string { return p.cluster.NewPartitionWarnings(ctx) })
+	var grown []*Change
 	for _, t := range existing {
 		if errors.Is(have[t.name].err, kerr.UnknownTopicOrPartition) {
 			return errStale
@@ -70,13 +69,25 @@ func (p *planner) planTopics(ctx context.Context) error {
 		for _, c := range changes {
 			p.add(c)
 			if c.step == addPartitions {
-				for _, warning := range partitionWarnings()[t.name] {
-					p.note(c.at, "%s", warning)
-				}
+				grown = append(grown, c)
 			}
 		}
 	}
+	p.warnOfNewPartitions(ctx, grown)
 	return p.findLosses(ctx)
+}
+
+func (p *planner) warnOfNewPartitions(ctx context.Context, changes []*Change) {
+	var topics []string
+	for _, c := range changes {
+		topics = append(topics, c.Name)
+	}
+	warnings := p.cluster.NewPartitionWarnings(ctx, topics...)
+	for _, c := range changes {
+		for _, warning := range warnings[c.Name] {
+			p.note(c.at, "%s", warning)
+		}
+	}
 }
 
 // mirroredTopics returns the names of mirrors by the topics that they copy. A client that manages

@@ -284,7 +284,7 @@ func topicAlter(c *cli.Context) error {
 			return err
 		}
 		if partitions > 0 {
-			output.PrintWarnings(c, s.Cluster.NewPartitionWarnings(s.Ctx)[topics[0]])
+			output.PrintWarnings(c, s.Cluster.NewPartitionWarnings(s.Ctx, topics[0])[topics[0]])
 		}
 		if c.IsSet("replicas") {
 			if err := alterReplicas(c, s, topics[0]); err != nil && (partitions > 0 || len(changes) > 0) {
