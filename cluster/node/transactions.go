@@ -47,7 +47,7 @@ func (n *Node) openTransactions() {
 			s := live.In(n.settings.Settings, image).Transactions
 			return txn.Config{MaxTimeout: s.MaxTimeout, Expiration: s.Expiration, Version: image.Features()[control.TransactionVersion]}
 		},
-		ProducerID: n.coordinators.producerIDs.Next, RestoredAt: backup.RestoredAt(n.metadata.Image()),
+		ProducerID: n.coordinators.producerIDs.Next, RestoredAt: backup.RestoredAt(n.metadata.Image()), RestoreEpochGap: control.MinRestoreEpochGap,
 		GroupPartition: func(group string) (p wire.TopicPartition, ok bool) {
 			t := n.metadata.Image().Topic(control.OffsetsTopic)
 			if t == nil {

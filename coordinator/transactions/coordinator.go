@@ -38,6 +38,8 @@ type Options struct {
 	// RestoredAt is when the cluster was restored from a backup; zero: it was not. Transactions that are
 	// open since before that lack records, and are aborted.
 	RestoredAt time.Time
+	// RestoreEpochGap is by how much a restore raises the leader epochs at least. It is needed if RestoredAt is set.
+	RestoreEpochGap wire.LeaderEpoch
 	// MaxWait is how long a request waits for the markers of the last transaction, before it is
 	// refused with CONCURRENT_TRANSACTIONS.
 	MaxWait time.Duration

@@ -57,7 +57,11 @@ func (m *machine) config() txn.Config {
 
 // Load implements [shard.Machine].
 func (m *machine) Load(store *kv.Partition) error {
-	err := store.Scan(nil, func(key, value []byte) error {
+	last, err := store.Applied()
+	if err != nil {
+		return err
+	}
+	err = store.Scan(nil, func(key, value []byte) error {
 		if m.IsStopped() {
 			return shard.ErrStopped
 		}
@@ -69,6 +73,9 @@ func (m *machine) Load(store *kv.Partition) error {
 			// One bad record must not stop all other transactional ids.
 			m.c.opts.Log.Error("could not load a transactional id", "partition", m.Partition(), "error", err)
 			return nil
+		}
+		if m.isOpenSinceRestore(e.transaction, last.Epoch) {
+			e.transaction.TimeoutMs, e.isCut = 1, true
 		}
 		m.add(e)
 		return nil
@@ -99,11 +106,21 @@ func decode(key, value []byte) (*entry, error) {
 	return &entry{name: k.(*record.TransactionLogKey).TransactionalID, transaction: t}, err
 }
 
+// isOpenSinceRestore reports whether a loaded transaction was open at the point from which the cluster was
+// restored. lastEpoch is the leader epoch of the log's last record.
+func (m *machine) isOpenSinceRestore(t *txn.Transaction, lastEpoch wire.LeaderEpoch) bool {
+	opts := &m.c.opts
+	if _, mayTimeOut := t.Deadline(); !mayTimeOut || opts.RestoredAt.IsZero() {
+		return false
+	}
+	// The clocks of the two clusters need not agree, so the first coordinator goes by the epochs.
+	// The start time is for a successor, if the first one has failed before it had aborted them all.
+	isLogUnchanged := m.Epoch()-lastEpoch >= opts.RestoreEpochGap
+	return isLogUnchanged || int64(t.StartedAt) < opts.RestoredAt.UnixMilli()
+}
+
 // add adds an id that was loaded from the log.
 func (m *machine) add(e *entry) {
-	if _, mayTimeOut := e.transaction.Deadline(); mayTimeOut && int64(e.transaction.StartedAt) < m.c.opts.RestoredAt.UnixMilli() {
-		e.transaction.TimeoutMs, e.isCut = 1, true
-	}
 	m.c.counts.count(e.name, nil, e.transaction)
 	m.ids[e.name] = e
 	if e.transaction.Markers() != nil {

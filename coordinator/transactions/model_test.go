@@ -30,6 +30,7 @@ import (
 // responses.
 type world struct {
 	agreedTime func() (time.Time, bool) // may be nil
+	restoredAt time.Time
 
 	isCutOff atomic.Bool // the coordinator's leadership cannot be confirmed
 
@@ -84,6 +85,7 @@ func (w *world) start(store *kv.Store) *Coordinator {
 			done(!w.isCutOff.Load())
 		},
 		Journal: w.journal, Store: store, Partitions: func() int { return 1 }, ExpiryCheck: time.Hour, MaxWait: 100 * time.Millisecond, AgreedTime: w.agreedTime,
+		RestoredAt: w.restoredAt, RestoreEpochGap: restoreEpochGap,
 		Config: func() txn.Config {
 			return txn.Config{MaxTimeout: time.Hour, Expiration: 24 * time.Hour, Version: w.version}
 		},

@@ -13,6 +13,10 @@ import (
 // lostProducerIDs is more than the producer ids that a cluster can have given out after a point of its backup.
 const lostProducerIDs = 1 << 40
 
+// MinRestoreEpochGap is the least distance between the leader epoch of a restored log's last batch and that of
+// its next leader. The batch may have a later epoch than the metadata of its point.
+const MinRestoreEpochGap = lostEpochsPerRange / 2
+
 // PortableRecords returns the metadata that a backup keeps: all that does not depend on the brokers or
 // the secret of this cluster. The replicas of a partition show only their number.
 func PortableRecords(m *metadata.Image) (out []metadata.Record) {
