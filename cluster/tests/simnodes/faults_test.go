@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -225,15 +225,9 @@ func (d *dataSimulation) syncedByte(x *simNode, dir string, durable wire.Offset)
 	}
 	name := dir + "/" + names[len(names)-1]
 	all, err := vfs.ReadFile(files, name, 16<<20)
-	points, pointsErr := vfs.ReadFile(files, path.Dir(dir)+"/recovery-point-offset-checkpoint", 1<<20)
-	if err != nil || pointsErr != nil {
+	point, pointErr := storedRecoveryPoint(files, dir)
+	if err != nil || pointErr != nil {
 		return nil, 0, false
-	}
-	point := int64(0)
-	for _, line := range strings.Split(string(points), "\n") {
-		if text, ok := strings.CutPrefix(line, strings.Replace(path.Base(dir), "-", " ", 1)+" "); ok {
-			point, _ = strconv.ParseInt(text, 10, 64)
-		}
 	}
 	var places []int64
 	for rest := all; len(rest) > 0; {
@@ -241,7 +235,7 @@ func (d *dataSimulation) syncedByte(x *simNode, dir string, durable wire.Offset)
 		if err != nil {
 			break
 		}
-		if int64(b.BaseOffset()) >= point && b.NextOffset() <= durable {
+		if b.BaseOffset() >= point && b.NextOffset() <= durable {
 			start := int64(len(all) - len(rest))
 			places = append(places, start+batch.HeaderSize, start+int64(b.Size())-1)
 		}
@@ -252,6 +246,21 @@ func (d *dataSimulation) syncedByte(x *simNode, dir string, durable wire.Offset)
 	}
 	f, err = files.Open(name)
 	return f, places[d.random.IntN(len(places))], err == nil
+}
+
+// storedRecoveryPoint returns the recovery point that the checkpoint file has for the log in dir.
+func storedRecoveryPoint(files vfs.FS, dir string) (wire.Offset, error) {
+	b, err := vfs.ReadFile(files, path.Dir(dir)+"/"+format.RecoveryPointFile, 1<<20)
+	if err != nil {
+		return 0, err
+	}
+	rows, err := format.ParseLogOffsets(b)
+	for _, row := range rows {
+		if (wire.TopicPartition{Topic: row.Topic, Partition: row.Partition}).String() == path.Base(dir) {
+			return row.Offset, err
+		}
+	}
+	return 0, err
 }
 
 // others returns the hosts of all nodes except x.

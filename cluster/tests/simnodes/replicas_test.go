@@ -72,8 +72,17 @@ func (d *dataSimulation) findDifference(t *metadata.Topic, i int, from wire.Offs
 		case first == nil:
 			first, want = x, got
 		case !bytes.Equal(got, want):
-			return fmt.Errorf("node %d has other bytes than node %d: %d and %d", x.number, first.number, len(got), len(want))
+			return fmt.Errorf("node %d has other bytes than node %d, from byte %d on: %d and %d bytes",
+				x.number, first.number, commonPrefix(got, want), len(got), len(want))
 		}
 	}
 	return nil
+}
+
+// commonPrefix returns how many bytes at the start of a and b are equal.
+func commonPrefix(a, b []byte) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
 }
