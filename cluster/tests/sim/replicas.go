@@ -181,6 +181,7 @@ func (p *process) configure(topic string) {
 			h.touch()
 			h.partition.Configure(s.Request)
 			if i := h.facts.id.Partition; t.Partitions[i].Leader == p.broker.id {
+				h.check()      // now, since Configure may have acknowledged records under the old minimum
 				p.assign(t, i) // the minimum of in-sync replicas may have changed
 			}
 		}
