@@ -215,7 +215,7 @@ mirror MB="2000" SECONDS="0" KAFKA="4.4" RIGHTS="all":
 [group('clients and other counterparts')]
 oracles:
     cluster/tests/e2e/clients/install avro jsonschema protoc tools
-    KRAFTGO_CLIENTS=avro,jsonschema,protoc .ci/gotest ./cluster/schemas ./cluster/schemas/{avro,protobuf,jsonschema} -timeout 60m
+    KRAFTGO_CLIENTS=avro,jsonschema,protoc .ci/gotest ./cluster/schemas ./cluster/schemas/avro ./cluster/schemas/protobuf ./cluster/schemas/jsonschema -timeout 60m
     KRAFTGO_KAFKA_JARS=${KRAFTGO_CLIENTS_HOME:-${XDG_CACHE_HOME:-$HOME/.cache}/kraftgo-clients}/peer/server .ci/gotest ./storage/clean -run RandomLogsLikeKafka
 
 # the console and the commands log in at npm's oidc-provider, behind nginx (needs npm and Chromium)
