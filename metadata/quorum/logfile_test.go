@@ -2,12 +2,14 @@ package quorum
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -164,6 +166,31 @@ func TestAnIntactLogIsNeverRefused(t *testing.T) {
 			next -= count
 		}
 		must(t, file.Close())
+	}
+}
+
+// Garbage in place of an entry has no checksum, so it is decoded like an entry of an older release.
+// A node with a memory limit must survive that, to report the damage.
+func TestALengthInADamagedEntryAllocatesNothing(t *testing.T) {
+	const claimedBytes = 1 << 28
+	mapWithATime := binary.BigEndian.AppendUint32([]byte{0x81, 0xa1, 'x', 0xc9}, claimedBytes)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	err := decodeEntry(1, append(mapWithATime, 0xff), new(raft.Log))
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; err == nil || allocated >= claimedBytes {
+		t.Errorf("got the error %v after allocating %d bytes, want an error and no buffer of that length", err, allocated)
+	}
+}
+
+// bbolt's bytes are valid only within their transaction.
+func TestADecodedEntryOwnsItsBytes(t *testing.T) {
+	value, err := encodeEntry(&raft.Log{Index: 1, Data: []byte("command"), Extensions: []byte("more")})
+	var entry raft.Log
+	must(t, err, decodeEntry(1, value, &entry))
+	clear(value)
+	if string(entry.Data) != "command" || string(entry.Extensions) != "more" {
+		t.Errorf("the entry has changed to %q and %q with the bytes that it was decoded from", entry.Data, entry.Extensions)
 	}
 }
 

@@ -72,7 +72,8 @@ func decodeEntry(index uint64, value []byte, entry *raft.Log) error {
 		return fmt.Errorf("the entry at index %d does not match its checksum", index)
 	}
 	*entry = raft.Log{}
-	if err := codec.NewDecoder(bytes.NewReader(content), &codec.MsgpackHandle{}).Decode(entry); err != nil || entry.Index != index {
+	// A decoder of a stream would allocate whatever length damaged bytes claim.
+	if err := codec.NewDecoderBytes(content, &codec.MsgpackHandle{}).Decode(entry); err != nil || entry.Index != index {
 		return fmt.Errorf("the entry at index %d cannot be decoded", index)
 	}
 	return nil
