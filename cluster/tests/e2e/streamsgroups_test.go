@@ -46,7 +46,9 @@ func TestStreamsGroupFarAway(t *testing.T) {
 func TestStreamsGroupWithLostResponses(t *testing.T) {
 	tier.Second(t)
 	a := newStreamsApp(t)
-	c, links := a.startClusterBehind(tcpproxy.Options{})
+	// Java's admin client may wait five minutes or more on a connection whose response to ApiVersions was
+	// lost. A broker closes that connection when it is idle, by default only after ten minutes.
+	c, links := a.startClusterBehind(tcpproxy.Options{}, "connections.max.idle.ms=60000")
 	c.faults = map[string]func(int) func(){"lost responses": func(i int) func() {
 		undo := links[i].LoseResponses()
 		return func() {
@@ -58,7 +60,7 @@ func TestStreamsGroupWithLostResponses(t *testing.T) {
 }
 
 // startClusterBehind starts three nodes that the instances reach through proxies.
-func (a *streamsApp) startClusterBehind(o tcpproxy.Options) (*txnCluster, []*tcpproxy.Proxy) {
+func (a *streamsApp) startClusterBehind(o tcpproxy.Options, settings ...string) (*txnCluster, []*tcpproxy.Proxy) {
 	t := a.t
 	var links []*tcpproxy.Proxy
 	var nodes []*process
@@ -67,7 +69,7 @@ func (a *streamsApp) startClusterBehind(o tcpproxy.Options) (*txnCluster, []*tcp
 		near, far := port.Reserve(t), port.Reserve(t)
 		links = append(links, tcpproxy.Start(t, far, o))
 		proxied = append(proxied, links[i].Address)
-		args := append(setFlags(slices.Concat(txnSettings, shortStreamsSessions)), "--client", "PLAINTEXT://"+near+",FAR://"+far,
+		args := append(setFlags(slices.Concat(txnSettings, shortStreamsSessions, settings)), "--client", "PLAINTEXT://"+near+",FAR://"+far,
 			"--set", "advertised.listeners=PLAINTEXT://"+near+",FAR://"+proxied[i], "--set", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,FAR:PLAINTEXT")
 		if i == 0 {
 			nodes = append(nodes, startNode(t, args...))
