@@ -357,6 +357,7 @@ bench-scale *BROKERS="10 30 100": build
 [group('checks of a release')]
 packages:
     go run ./cmd/release --only linux-$(go env GOARCH),container dist
+    mkdir -p .cache
     test -d .cache/debian || debootstrap --variant=minbase --include=adduser,dbus,iproute2,systemd,systemd-sysv bookworm .cache/debian
     KRAFTGO_RELEASE=$PWD/dist KRAFTGO_DEBIAN=$PWD/.cache/debian .ci/gotest ./cmd/release -skip '^Test(Docker|Lab|Chart)' -v
 
