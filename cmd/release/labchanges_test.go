@@ -111,15 +111,16 @@ func drainMachine(t *testing.T, l *lab) {
 
 func TestLabManifestUpgradesTheLastRelease(t *testing.T) {
 	last := slices.MaxFunc(slices.Collect(maps.Keys(releasedCharts)), func(a, b string) int { return goversion.Compare("go"+a, "go"+b) })
-	testManifestUpgrade(t, releasedCharts[last])
+	testManifestUpgrade(t, releasedCharts[last], "3")
 }
 
-// Release 0.3 is the last whose manifest has another preStop command.
-func TestLabManifestUpgradesRelease03(t *testing.T) { testManifestUpgrade(t, "e38bbaaf") }
+// Release 0.3 is the last whose manifest has another preStop command. Its nodes have the ids from 1 to 3, so the
+// fourth pod cannot take its ordinal.
+func TestLabManifestUpgradesRelease03(t *testing.T) { testManifestUpgrade(t, "e38bbaaf", "1003") }
 
 // A cluster that the manifest and the image of a commit have made takes today's, and can then shrink
 // and grow on its old volumes.
-func testManifestUpgrade(t *testing.T, commit string) {
+func testManifestUpgrade(t *testing.T, commit, fourthID string) {
 	old := buildRelease(t, commit, "container")
 	l := startLab(t, map[string]string{labImage + ":old": old})
 	apply := func(dir, tag string) string {
@@ -141,9 +142,8 @@ func testManifestUpgrade(t *testing.T, commit string) {
 		return fmt.Sprintf("kubectl scale statefulset/kraftgo --replicas %d; kubectl rollout status statefulset/kraftgo --timeout 5m", n)
 	}
 	w.step(t, "3 to 4 to 3 to 4 nodes", func() {
-		// The ids from 1 to 3 are taken.
-		l.must(t, scale(4)+"; kraftgo node decommission 1003 --watch"+flags+"; "+scale(3)+"; kubectl wait --for delete pod/kraftgo-3 --timeout 1m")
-		l.must(t, scale(4)+"; kraftgo node describe 1003"+flags+" | grep 'state  *alive$'")
+		l.must(t, scale(4)+"; kraftgo node decommission "+fourthID+" --watch"+flags+"; "+scale(3)+"; kubectl wait --for delete pod/kraftgo-3 --timeout 1m")
+		l.must(t, scale(4)+"; kraftgo node describe "+fourthID+flags+" | grep 'state  *alive$'")
 	})
 	w.finish(t)
 }
