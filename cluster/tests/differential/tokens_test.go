@@ -255,6 +255,20 @@ func tokenLifetimes(x *tokenEnv) {
 	}
 }
 
+// awaitFirstRemoval keeps the cases from losing an expired token. A controller removes such tokens about a
+// second after its start, and then once an hour. If the token stays, that first removal was earlier.
+func awaitFirstRemoval(x *tokenEnv) {
+	if x.level != lowest {
+		return
+	}
+	x.as("alice")
+	roundTrip[*message.CreateDelegationTokenResponse](x.env, &message.CreateDelegationTokenRequest{MaxLifetimeMs: 1}, 3)
+	deadline := time.Now().Add(5 * time.Second)
+	repeatUntil(x.env, &message.DescribeDelegationTokenRequest{}, 3, func(a *message.DescribeDelegationTokenResponse) bool {
+		return len(a.Tokens) == 0 || time.Now().After(deadline)
+	})
+}
+
 func tokenExpired(x *tokenEnv) {
 	x.as("alice")
 	a := x.create(&message.CreateDelegationTokenRequest{MaxLifetimeMs: 1})
@@ -424,6 +438,7 @@ func TestTokens(t *testing.T) {
 		settings := tokenSettings(t)
 		settings["delegation.token.secret.key"] = "cluster-wide-key"
 		addressWithKey, addressWithoutKey = kraftgotest.Start(t, settings).Client(), kraftgotest.Start(t, tokenSettings(t)).Client()
+		runTokenCases(t, addressWithKey, []tokenCase{{"first-removal", awaitFirstRemoval}}, map[string]string{})
 	}
 	transcripts := map[string]string{}
 	runTokenCases(t, addressWithKey, tokenCases, transcripts)
