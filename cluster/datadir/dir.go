@@ -5,12 +5,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -26,7 +28,7 @@ type Dir struct {
 	Nonce uint64
 	Identity
 
-	lock            *os.File
+	lock            io.Closer
 	addressesBefore map[string]string // Identity.Addresses, as the last start left them
 }
 
@@ -119,20 +121,20 @@ func (d *Dir) WithdrawStart(isNew bool) error {
 	return previous.write(d.Path)
 }
 
-// lockDirectory locks the directory for this process, until the returned file is closed.
-func lockDirectory(dir string) (*os.File, error) {
+// lockDirectory locks the directory for this process, until the result is closed.
+func lockDirectory(dir string) (io.Closer, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "kraftgo.lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("lock the data directory: %w", err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("data directory %s is in use by another kraftgo process; stop that one first, or give another directory", dir)
-		}
+	lock, err := platform.Lock(f, unix.LOCK_EX)
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		return nil, fmt.Errorf("data directory %s is in use by another kraftgo process; stop that one first, or give another directory", dir)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("lock the data directory %s: %w", dir, err)
 	}
-	return f, nil
+	return lock, nil
 }
 
 func drawNonce() (uint64, error) {

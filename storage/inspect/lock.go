@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/storage/base/platform"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -24,7 +25,7 @@ const (
 // lockShared takes read locks on the lock files that kraftgo and Kafka have in a directory. The
 // locks keep a node from starting until the files are closed. A lock file that does not exist is
 // not created. If a node runs, the error wraps [ErrInUse].
-func lockShared(dir string) (locks []*os.File, err error) {
+func lockShared(dir string) (locks []io.Closer, err error) {
 	for _, name := range []string{kraftgoLock, kafkaLock} {
 		f, err := os.Open(dir + "/" + name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -34,8 +35,7 @@ func lockShared(dir string) (locks []*os.File, err error) {
 			unlock(locks)
 			return nil, fmt.Errorf("%w; %s", err, runAsNodeAdvice)
 		}
-		locks = append(locks, f)
-		err = lockFile(f, name)
+		lock, err := lockFile(f, name)
 		if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
 			err = fmt.Errorf("%s is %w", dir, ErrInUse)
 		}
@@ -43,6 +43,7 @@ func lockShared(dir string) (locks []*os.File, err error) {
 			unlock(locks)
 			return nil, err
 		}
+		locks = append(locks, lock)
 	}
 	return locks, nil
 }
@@ -51,12 +52,17 @@ func lockShared(dir string) (locks []*os.File, err error) {
 const runAsNodeAdvice = "run the command as the user that the node runs as"
 
 // lockFile locks a file for reading, or returns an error at once if a node has locked it. kraftgo
-// locks its file with flock, and Kafka's Java runtime locks its file with fcntl.
-func lockFile(f *os.File, name string) error {
+// locks its file with flock, and Kafka's Java runtime locks its file with fcntl. The file is closed
+// with the result, or when lockFile fails.
+func lockFile(f *os.File, name string) (io.Closer, error) {
 	if name == kraftgoLock {
-		return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+		return platform.Lock(f, unix.LOCK_SH)
 	}
-	return unix.FcntlFlock(f.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_RDLCK})
+	if err := unix.FcntlFlock(f.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_RDLCK}); err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
 }
 
 // lockKafka locks a log directory as a broker of Kafka does. If a broker has locked it, the error
@@ -77,8 +83,8 @@ func lockKafka(dir string) (io.Closer, error) {
 	return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 }
 
-func unlock(locks []*os.File) {
-	for _, f := range locks {
-		f.Close()
+func unlock(locks []io.Closer) {
+	for _, lock := range locks {
+		lock.Close()
 	}
 }

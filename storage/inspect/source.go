@@ -3,8 +3,8 @@ package inspect
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -22,7 +22,7 @@ type Source struct {
 	partition string // name of the partition's directory; "": all partitions of the directory
 	path      string // of the partition's directory, or of the single file
 	isFile    bool
-	locks     []*os.File
+	locks     []io.Closer
 }
 
 // nodeFileName is a file in the data directory of a kraftgo node. The log directory is below that.
@@ -38,7 +38,7 @@ func Open(path string) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	var locks []*os.File
+	var locks []io.Closer
 	for _, dir := range place.lockedDirs {
 		more, err := lockShared(dir)
 		locks = append(locks, more...)

@@ -146,12 +146,12 @@ func (osFS) Lock(name string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		if err == unix.EWOULDBLOCK {
-			err = ErrLocked
-		}
+	lock, err := platform.Lock(f, unix.LOCK_EX)
+	if err == unix.EWOULDBLOCK {
+		err = ErrLocked
+	}
+	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", name, err)
 	}
-	return f, nil
+	return lock, nil
 }
