@@ -278,7 +278,7 @@ func (c claims) bind(listener, addr string, isFixed bool) (net.Listener, error) 
 		var l net.Listener
 		err := error(syscall.EADDRINUSE)
 		if isFixed || len(c[port]) == 0 {
-			l, err = ports.Listen(addr)
+			l, err = awaitPort(isFixed, func() (net.Listener, error) { return ports.Listen(addr) })
 		}
 		if err == nil {
 			return l, nil
@@ -301,20 +301,40 @@ func (c claims) bindBoth(listener, addr string, isFixed bool) (net.Listener, net
 		if err != nil {
 			return nil, nil, err
 		}
-		p, err := net.ListenPacket("udp", boundAddress(addr, l.Addr().String()))
+		host, port, splitErr := net.SplitHostPort(addr)
+		n, _ := strconv.Atoi(port)
+		isOnlyChoice := isFixed && n != 0
+		p, err := awaitPort(isOnlyChoice, func() (net.PacketConn, error) {
+			return net.ListenPacket("udp", boundAddress(addr, l.Addr().String()))
+		})
 		if err == nil {
 			return l, p, nil
 		}
 		if closeErr := l.Close(); closeErr != nil {
 			return nil, nil, closeErr
 		}
-		host, port, splitErr := net.SplitHostPort(addr)
-		n, _ := strconv.Atoi(port)
-		if splitErr != nil || isFixed && n != 0 || !errors.Is(err, syscall.EADDRINUSE) || try == 100 {
+		if splitErr != nil || isOnlyChoice || !errors.Is(err, syscall.EADDRINUSE) || try == 100 {
 			return nil, nil, fmt.Errorf("listen on %s address %s, udp: %w", listener, addr, err)
 		}
 		if n != 0 { // for port 0, the system chooses another port at the next try
 			addr = net.JoinHostPort(host, strconv.Itoa(n+10))
+		}
+	}
+}
+
+const (
+	portPatience = time.Second // how long a start waits for a port that it cannot replace
+	portPause    = 5 * time.Millisecond
+)
+
+// awaitPort calls bind, and repeats that for a moment if the only possible port is in use. The port of
+// a node that has just stopped in this process may be: a child process has copies of all sockets
+// between its fork and its exec.
+func awaitPort[Socket any](isOnlyChoice bool, bind func() (Socket, error)) (Socket, error) {
+	for began := time.Now(); ; time.Sleep(portPause) {
+		s, err := bind()
+		if !isOnlyChoice || !errors.Is(err, syscall.EADDRINUSE) || time.Since(began) >= portPatience {
+			return s, err
 		}
 	}
 }

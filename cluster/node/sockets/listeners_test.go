@@ -2,8 +2,13 @@ package sockets
 
 import (
 	"errors"
+	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 )
 
 // The addresses to bind and to advertise come from the settings of listeners, and from an earlier
@@ -109,5 +114,31 @@ func TestListenersWithTheSamePortAreNamed(t *testing.T) {
 				t.Errorf("%v: got error %v, want one with %q", tc.settings, err, want)
 			}
 		}
+	}
+}
+
+func TestAFixedPortIsAwaitedForAMoment(t *testing.T) {
+	for _, network := range []string{"tcp", "udp"} {
+		synctest.Test(t, func(t *testing.T) {
+			address := port.Reserve(t)
+			tcp, udp, err := claims{}.bindBoth("gossip", address, true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			held, other := io.Closer(tcp), io.Closer(udp)
+			if network == "udp" {
+				held, other = other, held
+			}
+			other.Close()
+			if _, _, err := (claims{}).bindBoth("gossip", address, true); err == nil {
+				t.Fatalf("%s: a port that stays in use was bound", network)
+			}
+			time.AfterFunc(portPatience/2, func() { held.Close() })
+			if tcp, udp, err = (claims{}).bindBoth("gossip", address, true); err != nil {
+				t.Fatalf("%s: a port that is released soon: %v", network, err)
+			}
+			tcp.Close()
+			udp.Close()
+		})
 	}
 }
