@@ -136,16 +136,21 @@ func CreateAtController(t *testing.T, ctx context.Context, n *HookedNode, topic 
 	n.peers.AwaitMetadata(t)
 }
 
-// AwaitPartition waits until done returns true for partition 0 of a topic in the metadata of n. The
-// parameter what says what is expected, for the failure message.
+// AwaitPartition waits until done returns true for partition 0 of a topic in the metadata of n, and
+// n has acted on that. The parameter what says what is expected, for the failure message.
 func AwaitPartition(t *testing.T, ctx context.Context, n *HookedNode, topic wire.TopicID, what string, done func(metadata.PartitionInfo) bool) {
 	t.Helper()
 	for {
 		index := n.Metadata().Published()
 		var p metadata.PartitionInfo
-		if found := n.Metadata().Image().TopicByID(topic); found != nil {
+		image := n.Metadata().Image()
+		if found := image.TopicByID(topic); found != nil {
 			p = found.Partitions[0]
 			if done(p) {
+				// An image is visible before the node's replicas and counters follow it.
+				if err := n.Metadata().WaitPublished(ctx, image.Index()); err != nil {
+					t.Fatalf("want that the node acts on the image in which %s: %v", what, err)
+				}
 				return
 			}
 		}
