@@ -143,6 +143,8 @@ func TestOffsetsOfADeletedGroupStayDeletedWhenTheirPartitionMovesBack(t *testing
 		}
 		c := nodetest.Client(t, n)
 		wait.Until(t, "the partition has moved", func() bool { return slices.Equal(nodetest.Partitions(t, c, topic)[0].Replicas, []int32{n.Broker()}) })
+		// Else the former coordinator may write a deletion without confirming it, and the retry finds no group.
+		n.AwaitMetadata()
 	}
 	commit("deleted")
 	commit("idle") // the store's last record stays in the log, so store and log have the same history
