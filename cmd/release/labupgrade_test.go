@@ -11,7 +11,7 @@ import (
 )
 
 // releasedCharts has the commits of the released charts, by their versions.
-var releasedCharts = map[string]string{"0.4.0": "7bf3ce27", "0.5.0": "85f1d47a", "0.6.0": "b26fbecf"}
+var releasedCharts = map[string]string{"0.4.0": "7bf3ce27", "0.5.0": "85f1d47a", "0.6.0": "b26fbecf", "0.7.0": "39f53315"}
 
 // buildRelease returns a folder with the program of a commit, and with further parts of its release.
 func buildRelease(t *testing.T, commit, parts string) string {

@@ -27,7 +27,7 @@ var promisedPackages = []string{
 var aliasPackages = []string{"replication/logcopy"}
 
 // releases are the commits of the released versions.
-var releases = []string{"c8718d7", "8dde799b", "e38bbaaf", "7bf3ce27", "85f1d47a", "b26fbecf"}
+var releases = []string{"c8718d7", "8dde799b", "e38bbaaf", "7bf3ce27", "85f1d47a", "b26fbecf", "39f53315"}
 
 // A program that uses the promised packages of a release compiles with this tree. The types of
 // other packages count too, if the program can reach them through a promised one.

@@ -25,7 +25,7 @@ import (
 func main() {
 	binary := flag.String("binary", "", "the released kraftgo")
 	out := flag.String("out", "", "the folder for the archives")
-	kind := flag.String("kind", "", "secure, sites, bucket, faults or transfer: write KIND-clean.tar.gz and KIND-killed.tar.gz, as KIND.go describes")
+	kind := flag.String("kind", "", "secure, sites, bucket, faults, transfer or ordered: write KIND-clean.tar.gz and KIND-killed.tar.gz, as KIND.go describes")
 	flag.Parse()
 	if err := makeAll(*binary, *out, *kind); err != nil {
 		fmt.Fprintln(os.Stderr, "make:", err)
@@ -63,6 +63,9 @@ func makeAll(binary, out, kind string) error {
 		case "bucket":
 			folders = []string{"data", "bucket", "key"}
 			err = storeSites(binary, dir, (*sites).storeWithBucket, stopSignal)
+		case "ordered":
+			folders = []string{"data", "bucket", "key"}
+			err = storeSites(binary, dir, (*sites).storeWithOrderedQueue, stopSignal)
 		case "faults":
 			folders = []string{"first", "second", "small/third", "bucket", "key"}
 			defer syscall.Unmount(filepath.Join(dir, "small"), 0)
@@ -80,7 +83,7 @@ func makeAll(binary, out, kind string) error {
 			folders = []string{"first", "second"}
 			err = errors.Join(disk.Throttle(), storeSites(binary, dir, (*sites).storeWithTransfer, stopSignal))
 		default:
-			return fmt.Errorf("-kind is %q, want secure, sites, bucket, faults or transfer", kind)
+			return fmt.Errorf("-kind is %q, want secure, sites, bucket, faults, transfer or ordered", kind)
 		}
 		if kind != "" {
 			name = kind + "-" + name

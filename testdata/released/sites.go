@@ -48,7 +48,7 @@ func must(errs ...error) {
 // storeSites calls fill, which runs nodes in dir, and ends these with a signal. The clients stay
 // connected until then, so that their records stay in flight.
 func storeSites(binary, dir string, fill func(*sites), stopSignal syscall.Signal) (err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	s := &sites{ctx: ctx, binary: binary, dir: dir}
 	defer func() {

@@ -52,6 +52,9 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 	new(golden.Filler).Fill(t, reflect.ValueOf(&chunk).Elem())
 	described := copied
 	described.Source = &logcopy.Description{Start: 1, Next: 90, Compaction: logcopy.Compaction{CleanedTo: 80, CleanedEpoch: 3, RemovedBelow: 70}, Epochs: []wire.EpochStart{{Epoch: 2, Start: 1}, {Epoch: 3, Start: 60}}}
+	withProducers, source := described, *described.Source
+	source.Producers = logcopy.NewLiveProducers(85, []wire.ProducerID{3, 4, 9})
+	withProducers.Source = &source
 	fetch := message.FetchRequest{DescribeLogs: true, Topics: []message.FetchRequestTopic{{Partitions: []message.FetchRequestPartition{{CleanedTo: 12, RemovedBelow: 11}}}}}
 	one := []wire.BrokerID{1}
 	lost := &metadata.PartitionRecord{Topic: partition.Topic, Replicas: one, ISR: one, Leader: 1, LeaderEpoch: 8, LossEpoch: 7, AwaitsTier: true}
@@ -64,6 +67,7 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 	maps.Copy(released, golden.Read(t, "testdata/7bf3ce27/binary.golden")) // and level 4
 	maps.Copy(released, golden.Read(t, "testdata/85f1d47a/binary.golden")) // and level 5
 	maps.Copy(released, golden.Read(t, "testdata/b26fbecf/binary.golden")) // and level 6
+	maps.Copy(released, golden.Read(t, "testdata/39f53315/binary.golden")) // and level 7
 	for _, m := range []struct {
 		name    string
 		written []byte
@@ -73,6 +77,7 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 		{"sync reports", FollowerLinks{Broker: 2}.encodeReports(3, []replica.Report{{Partition: partition, LeaderEpoch: 5, Durable: 6}}), nil, nil},
 		{"copy records response", copied.encode(), copied, func(b []byte) (any, error) { return decodeCopyResponse(b, false) }},
 		{"described copy response", described.encode(), described, func(b []byte) (any, error) { return decodeCopyResponse(b, true) }},
+		{"copy response with live producers", withProducers.encode(), withProducers, func(b []byte) (any, error) { return decodeCopyResponse(b, true) }},
 		{"fetch of a follower", fetch.AppendTo(nil, 18), nil, nil},
 		{"relay request", relayed.encode(), relayed, func(b []byte) (any, error) { return decodeRelay(b) }},
 		{"relay request with groups", withGroups.encode(), withGroups, func(b []byte) (any, error) { return decodeRelay(b) }},

@@ -23,10 +23,11 @@ const (
 	releaseOfLevel4 = "7bf3ce27"
 	releaseOfLevel5 = "85f1d47a"
 	releaseOfLevel6 = "b26fbecf"
+	releaseOfLevel7 = "39f53315"
 )
 
 var (
-	releases    = []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3, releaseOfLevel4, releaseOfLevel5, releaseOfLevel6}
+	releases    = []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3, releaseOfLevel4, releaseOfLevel5, releaseOfLevel6, releaseOfLevel7}
 	lastRelease = releases[len(releases)-1]
 )
 

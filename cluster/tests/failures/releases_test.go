@@ -102,7 +102,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 	}
 }
 
-var levelOfRelease = map[string]int16{"c8718d7": 1, "8dde799b": 2, "e38bbaaf": 3, "7bf3ce27": 4, "85f1d47a": 5, "b26fbecf": 6}
+var levelOfRelease = map[string]int16{"c8718d7": 1, "8dde799b": 2, "e38bbaaf": 3, "7bf3ce27": 4, "85f1d47a": 5, "b26fbecf": 6, "39f53315": 7}
 
 // checkLevel checks that a start has not changed the finalized level, and returns that.
 func checkLevel(t *testing.T, n *cluster.Node, want int16) int16 {
