@@ -17,7 +17,7 @@ const VersionFeature = "kraftgo.version"
 // MaxLevel is the highest level of [VersionFeature] that this program knows. The finalised level of
 // a cluster may be lower: [Image.Level] returns it. All record types and fields that one release
 // adds need the same level. So only the first addition after a release raises MaxLevel, by one.
-const MaxLevel int16 = 7
+const MaxLevel int16 = 8
 
 // LevelOfClientIdentities is the lowest level at which every broker tells the controller which
 // client has sent a request that the broker forwards. At lower levels, ACLs and quotas are not
@@ -264,7 +264,7 @@ const OpenRegistryKey = "registry.follows.listeners"
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.
-var releases = []string{"0.1", "0.2", "0.3", "0.4", "0.5", "0.6", "0.7"}
+var releases = []string{"0.1", "0.2", "0.3", "0.4", "0.5", "0.6", "0.7", "0.8"}
 
 // Release returns the release that introduced a level; "" for a level that this program does not
 // know.

@@ -10,7 +10,7 @@ import (
 
 // Release is the name of the release that this source is, or will become. The manual and the messages
 // use such names. Unlike a [Build], it does not depend on Git.
-const Release = "0.7"
+const Release = "0.8"
 
 // Build identifies the version of kraftgo that a program contains.
 type Build struct {

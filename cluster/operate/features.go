@@ -198,6 +198,9 @@ var beginsAtLevel = map[int16][]string{
 		"new replicas and restores that remember only the producers which have not expired",
 		"checksums in checkpoint files and for the indexes of aborted transactions",
 	},
+	8: {
+		"a feature level that release 0.7 does not support, so that no node can go back to it",
+	},
 }
 
 // TurnsOn returns what begins with the finalize, in phrases for an operator.

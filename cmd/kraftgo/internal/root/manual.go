@@ -20,7 +20,7 @@ var manualChapters = []struct{ title, pages string }{
 	{"Back up and copy", "backup tiering mirrors"},
 	{"Secure", "security providers securing certificates"},
 	{"Develop applications", "clients applications groups transactions streams queues schemas"},
-	{"Look up", "commands settings metrics glossary older-releases"},
+	{"Look up", "commands settings metrics glossary changelog older-releases"},
 	{"Compare and migrate", "kafka-differences kafka-migration benchmarks"},
 	{"Contribute", "architecture extending testing contributing"},
 }

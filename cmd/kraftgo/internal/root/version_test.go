@@ -64,7 +64,7 @@ func TestTheReleaseAndItsLevelAreShown(t *testing.T) {
 	if b := commandtest.Parse[[]operate.Broker](t, sh.Must(t, "", "node", "list", "--format", "json"))[0]; b.Release != buildinfo.Release || b.MaxLevel != metadata.MaxLevel {
 		t.Errorf("got %+v, want this release and its level", b)
 	}
-	if heading := fmt.Sprintf("## Release %s (level %d)", buildinfo.Release, metadata.MaxLevel); !strings.Contains(manualPage("upgrading"), heading) {
-		t.Errorf("the page upgrading has no heading %q", heading)
+	if heading := fmt.Sprintf("## Release %s (level %d)", buildinfo.Release, metadata.MaxLevel); !strings.Contains(manualPage("changelog"), heading) {
+		t.Errorf("the page changelog has no heading %q", heading)
 	}
 }
