@@ -61,8 +61,11 @@
 //
 //   - MaxRPCsInFlight is 1, since with pipelining, replication to a follower stops for good after
 //     one failed write;
-//   - a follower accepts the entries behind a snapshot that it has installed, takes no older snapshot, and
-//     commits only entries that a request has confirmed (snapshotedge.go);
+//   - only raft's main loop gets heartbeats, since otherwise two nodes can lead one term (heartbeat.go);
+//   - the candidate of a vote is written before its term (vote.go);
+//   - a deposed leader sends no more entries (followers.go);
+//   - a follower accepts the entries within and behind its snapshot, installs no snapshot of entries that
+//     it has, and commits only entries that a request has confirmed (snapshotedge.go);
 //   - VerifyLeader is never used to make sure that a read is current, since it also counts the
 //     responses of members without a vote;
 //   - the bolt file is opened with a timeout, since bbolt would otherwise wait for ever for a lock

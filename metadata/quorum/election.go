@@ -116,7 +116,7 @@ func (q *Quorum) standInTurn(leader wire.UUID, term wire.Term, rank int, turn ti
 	}
 	if now, _, _ := q.Leader(); q.Term() <= term+1 && (now.IsZero() || now == leader && q.Term() == term) && q.raft.State() == raft.Follower && !q.isClosing.Load() {
 		q.opts.Logger.Info(reason+"; this node stands for election", "address", address)
-		q.trans.campaign(raft.ServerID(q.opts.ID.String()))
+		q.trans.campaign()
 	}
 }
 

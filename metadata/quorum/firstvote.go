@@ -107,8 +107,5 @@ func (t *transport) forwardVote(call raft.RPC, r *raft.RequestPreVoteRequest) {
 		call.Respond(&raft.RequestPreVoteResponse{}, errVoteWithheld)
 		return
 	}
-	select {
-	case t.incoming <- call:
-	case <-t.closed:
-	}
+	t.pass(call)
 }

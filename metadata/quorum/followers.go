@@ -79,6 +79,11 @@ func (f *followers) recordResponse(id raft.ServerID, sent time.Time, term, match
 
 // AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+	// raft's goroutines of a past term may have read the request from a log whose end was being replaced. Its parts
+	// would then be from two logs, and a follower that is still in that term would accept them.
+	if q := t.firstVote.quorum.Load(); q != nil && q.raft.CurrentTerm() != r.Term {
+		return ErrNotLeader
+	}
 	sent := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, r, a)
 	if err == nil {

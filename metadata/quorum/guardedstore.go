@@ -187,9 +187,8 @@ func (g *guardedStore) SetUint64(key []byte, value uint64) error {
 	}
 	g.reportFatal(fmt.Errorf("write the term: %w", err))
 	// raft would panic if it got the error. So this call does not return, but ends the calling
-	// goroutine, which is one of raft's own or serves a connection. Either can end here: the term
-	// in memory stays as it was, no lock is held, and deferred calls refuse the request of the
-	// other member.
+	// goroutine, which is raft's main loop. It can end here: the term in memory stays as it was,
+	// no lock is held, and deferred calls refuse the request of the other member.
 	runtime.Goexit()
 	return err
 }

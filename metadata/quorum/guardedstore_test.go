@@ -169,7 +169,7 @@ func TestRaftStartsWithoutAWriteOfTheTerm(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		store.termFails.Store(true)
+		store.failingKey.Store(new(currentTermKey))
 		g := newGuardedStore(store, time.Second, slog.New(slog.DiscardHandler), func(err error) { t.Error(err) })
 		_, transport := raft.NewInmemTransport("")
 		config := raft.DefaultConfig()
@@ -191,7 +191,7 @@ func TestRaftIsStoppedIfTheTermIsNotWritten(t *testing.T) {
 		_, all := startThreeVoters(t)
 		oldLeader := waitForLeader(t, all)
 		failing, next := others(all, oldLeader)[0], others(all, oldLeader)[1]
-		failing.store.termFails.Store(true)
+		failing.store.failingKey.Store(new(currentTermKey))
 		if err := oldLeader.TransferTo(Member{ID: next.id, Address: next.addr, Votes: true}); err != nil {
 			t.Fatal(err)
 		}

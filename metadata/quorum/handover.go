@@ -111,7 +111,7 @@ func (q *Quorum) handOver(ctx context.Context, m Member, drained <-chan struct{}
 	}
 	failed := make(chan error, 1)
 	go func() { // ends after callTimeout at the latest
-		if err := q.trans.sendTimeoutNow(raft.ServerID(q.opts.ID.String()), id, memberAddress(m.ID, m.Address)); err != nil {
+		if err := q.trans.sendTimeoutNow(id, memberAddress(m.ID, m.Address)); err != nil {
 			failed <- err
 		}
 	}()

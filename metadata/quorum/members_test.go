@@ -148,7 +148,7 @@ type flakyStore struct {
 	Store
 	hang          atomic.Pointer[chan struct{}] // if set, SetUint64 and StoreLogs wait until the channel is closed
 	failingWrites atomic.Int64                  // how many of the next calls of StoreLogs fail without effect
-	termFails     atomic.Bool                   // writes of the term fail
+	failingKey    atomic.Pointer[string]        // writes of this key fail without effect; may be nil
 	// falseErrorCountdown selects a call of StoreLogs or DeleteRange that takes effect, and returns
 	// errInjected nevertheless. 1: the next call; 2: the call after it; 0: none.
 	falseErrorCountdown atomic.Int64
@@ -173,10 +173,22 @@ func (f *flakyStore) SetUint64(key []byte, value uint64) error {
 	if hang := f.hang.Load(); hang != nil {
 		<-*hang
 	}
-	if f.termFails.Load() && string(key) == currentTermKey {
+	if f.failsFor(key) {
 		return errInjected
 	}
 	return f.Store.SetUint64(key, value)
+}
+
+func (f *flakyStore) Set(key, value []byte) error {
+	if f.failsFor(key) {
+		return errInjected
+	}
+	return f.Store.Set(key, value)
+}
+
+func (f *flakyStore) failsFor(key []byte) bool {
+	failing := f.failingKey.Load()
+	return failing != nil && *failing == string(key)
 }
 
 func (f *flakyStore) StoreLogs(l []*raft.Log) error {

@@ -67,6 +67,8 @@ type Options struct {
 	// Open opens both in Dir.
 	Store     Store
 	Snapshots raft.SnapshotStore
+	// OnElected is set by simulations. raft's main loop calls it as soon as this node takes itself for the winner of a term.
+	OnElected func(wire.Term)
 
 	wrapStore func(Store) Store // set by tests: returns a store that can fail
 }
@@ -134,7 +136,7 @@ func Open(opts Options) (*Quorum, error) {
 	if opts.MakeRoom != nil {
 		inner = roomyStore{inner, opts.MakeRoom}
 	}
-	q.guarded = newGuardedStore(inner, opts.WriteDeadline, opts.Logger, q.stopRaft)
+	q.guarded = newGuardedStore(&voteStore{Store: inner}, opts.WriteDeadline, opts.Logger, q.stopRaft)
 	q.mu.changed = make(chan struct{})
 	q.placementAtOpen = lastPlacement(inner, opts.Metadata.Image().Index())
 	cached, err := raft.NewLogCache(512, raftLog{q.guarded})
@@ -211,6 +213,14 @@ func (q *Quorum) startRaft(cached raft.LogStore, logger hclog.Logger) (err error
 		// raft does not return why it could not restore a snapshot.
 		return errors.Join(fmt.Errorf("start raft: %w", cmp.Or(q.opts.Metadata.FatalError(), err)), q.trans.Close())
 	}
+	if q.opts.OnElected != nil {
+		q.raft.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
+			if state, ok := o.Data.(raft.RaftState); ok && state == raft.Leader {
+				q.opts.OnElected(wire.Term(o.Raft.CurrentTerm()))
+			}
+			return false
+		}))
+	}
 	q.shutdownRaft = sync.OnceFunc(func() {
 		ended := q.raft.Shutdown()
 		go func() {
@@ -220,7 +230,7 @@ func (q *Quorum) startRaft(cached raft.LogStore, logger hclog.Logger) (err error
 	})
 	started := q.guarded.markRaftStarted()
 	q.indexAtOpen = q.LastIndex() // raft has added no entry yet: even a sole voter must win an election first
-	q.edge = snapshotEdge{log: cached, snapshots: q.snapshots, applied: q.raft.AppliedIndex, discard: q.discardBeforeSnapshot}
+	q.edge = snapshotEdge{log: cached, snapshots: q.snapshots, applied: q.raft.AppliedIndex, term: q.raft.CurrentTerm, discard: q.discardBeforeSnapshot}
 	q.trans.firstVote.quorum.Store(q)
 	close(q.trans.started)
 	servers := q.raft.GetConfiguration()
@@ -230,7 +240,7 @@ func (q *Quorum) startRaft(cached raft.LogStore, logger hclog.Logger) (err error
 		return errors.Join(fmt.Errorf("start raft: %w", err), q.trans.Close())
 	}
 	if s := servers.Configuration().Servers; len(s) == 1 && s[0].ID == cfg.LocalID {
-		q.trans.campaign(cfg.LocalID)
+		q.trans.campaign()
 	}
 	return nil
 }

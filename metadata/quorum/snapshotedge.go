@@ -1,46 +1,50 @@
 package quorum
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/hashicorp/raft"
 )
 
-// snapshotEdge adapts a leader's requests for a follower that has installed a snapshot.
+// snapshotEdge adapts a leader's requests to what a follower has in its snapshot.
 //
-// raft v1.8.0 keeps the old log of such a follower, and looks for a request's previous entry only in the log. But the
-// snapshot's last entry is not there. So after one failed write, or a conflict in the next entry, the follower refuses
-// all requests. The leader then sends its own snapshot again and again. If that is older, the follower goes back to it,
-// and panics at the hole in its log.
+// raft v1.8.0 looks for a request's previous entry only in the log. So after one failed write, a follower refuses all
+// requests that begin within its snapshot, and the leader sends its own snapshot again and again. The follower also
+// installs a snapshot that is older than what it has. It then goes back to the members of that time, or panics at the
+// hole in its log.
 type snapshotEdge struct {
 	log       raft.LogStore
 	snapshots raft.SnapshotStore
 	applied   func() uint64
+	term      func() uint64
 	// discard deletes the entries up to the last one of a snapshot.
 	discard func(first, last uint64) error
 }
 
-var errOlderSnapshot = errors.New("this member has a newer snapshot")
-
-// adapt changes a request before raft gets it. After an error, raft must not get it.
-func (e *snapshotEdge) adapt(call raft.RPC) error {
+// adapt changes a request before raft gets it. If it returns a response or an error, raft must not get the request.
+func (e *snapshotEdge) adapt(call raft.RPC) (response any, err error) {
 	switch r := call.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		// raft would also commit this member's entries behind those of the request, which may differ from the leader's.
 		r.LeaderCommitIndex = min(r.LeaderCommitIndex, r.PrevLogEntry+uint64(len(r.Entries)))
-		if r.PrevLogEntry > 0 && !e.logHas(r.PrevLogEntry, r.PrevLogTerm) {
-			return e.continueSnapshot(r)
+		if !e.logHas(r.PrevLogEntry, r.PrevLogTerm) {
+			return nil, e.continueSnapshot(r)
 		}
 	case *raft.InstallSnapshotRequest:
-		if s := e.newest(); s != nil && r.LastLogIndex < s.Index && r.LastLogTerm <= s.Term {
+		if e.logHas(r.LastLogIndex, r.LastLogTerm) || covers(e.newest(), r.LastLogIndex, r.LastLogTerm) {
+			// Only after a success does the leader go on with the entries behind its snapshot. A past leader sees the term.
 			_, err := io.Copy(io.Discard, call.Reader) // the connection has further requests
-			return errors.Join(errOlderSnapshot, err)
+			return &raft.InstallSnapshotResponse{Term: e.term(), Success: true}, err
 		}
 	}
-	return nil
+	return nil, nil
+}
+
+// covers reports whether a snapshot includes an entry of the leader. A snapshot has only committed entries, which every
+// later leader has too. The term shows some of the leaders whose history differs after the loss of a disk.
+func covers(s *raft.SnapshotMeta, index, term uint64) bool {
+	return s != nil && (index < s.Index && term <= s.Term || index == s.Index && term == s.Term)
 }
 
 func (e *snapshotEdge) logHas(index, term uint64) bool {
@@ -56,15 +60,15 @@ func (e *snapshotEdge) newest() *raft.SnapshotMeta {
 	return nil
 }
 
-// continueSnapshot makes raft accept the entries behind the snapshot, if the request has the snapshot's last entry, or
-// names it as the previous one. The two logs are then equal up to there.
+// continueSnapshot makes raft accept a request that begins within the snapshot, and removes the entries that the
+// snapshot has.
 func (e *snapshotEdge) continueSnapshot(r *raft.AppendEntriesRequest) error {
 	s := e.newest()
-	if s == nil {
+	if !covers(s, r.PrevLogEntry, r.PrevLogTerm) {
 		return nil
 	}
-	i := slices.IndexFunc(r.Entries, func(entry *raft.Log) bool { return entry.Index == s.Index && entry.Term == s.Term })
-	if i < 0 && (r.PrevLogEntry != s.Index || r.PrevLogTerm != s.Term) {
+	covered := min(int(s.Index-r.PrevLogEntry), len(r.Entries))
+	if covered > 0 && !covers(s, r.Entries[covered-1].Index, r.Entries[covered-1].Term) {
 		return nil
 	}
 	first, err := e.log.FirstIndex()
@@ -74,7 +78,7 @@ func (e *snapshotEdge) continueSnapshot(r *raft.AppendEntriesRequest) error {
 	if err != nil {
 		return fmt.Errorf("discard the log before the snapshot: %w", err)
 	}
-	r.PrevLogEntry, r.PrevLogTerm, r.Entries = 0, 0, r.Entries[i+1:] // without a previous entry, raft checks none
+	r.PrevLogEntry, r.PrevLogTerm, r.Entries = 0, 0, r.Entries[covered:] // without a previous entry, raft checks none
 	return nil
 }
 

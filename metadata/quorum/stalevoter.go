@@ -59,15 +59,6 @@ func (t *transport) admits(call raft.RPC) bool {
 	return false
 }
 
-// SetHeartbeatHandler implements raft.Transport. Heartbeats do not pass the method forward.
-func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(func(call raft.RPC) {
-		if t.admits(call) {
-			handle(call)
-		}
-	})
-}
-
 // provesStale reports whether this node is the only voter in its log, and a request comes from a
 // voter of a later configuration.
 func (q *Quorum) provesStale(request any) bool {
@@ -136,7 +127,7 @@ func (q *Quorum) ChallengeSoleVoter(ctx context.Context, id wire.UUID, address s
 		return nil
 	}
 	// A pre-vote changes nothing in raft, and every release knows it.
-	request := raft.RequestPreVoteRequest{RPCHeader: q.trans.timeoutNowRequest(self).RPCHeader, Term: checkTerm, LastLogIndex: last, LastLogTerm: term}
+	request := raft.RequestPreVoteRequest{RPCHeader: q.trans.header(), Term: checkTerm, LastLogIndex: last, LastLogTerm: term}
 	result := make(chan error, 1)
 	go func() { // ends after callTimeout, or when the transport is closed
 		result <- q.trans.NetworkTransport.RequestPreVote(raft.ServerID(id.String()), memberAddress(id, address), &request, &raft.RequestPreVoteResponse{})

@@ -51,6 +51,7 @@ func splitMember(a raft.ServerAddress) (wire.UUID, string, error) {
 // records the progress of the followers, and can make raft stand for election at once.
 type transport struct {
 	*raft.NetworkTransport
+	self       raft.ServerID
 	streams    *streamLayer
 	followers  followers
 	firstVote  firstVote
@@ -58,7 +59,9 @@ type transport struct {
 	started    chan struct{} // closed when raft runs
 	closed     chan struct{} // closed by Close
 	closeOnce  sync.Once
-	forwarding sync.WaitGroup // waits for the goroutines of the methods forward and forwardVote
+	forwarding sync.WaitGroup // waits for the goroutines of the methods whose names begin with forward
+
+	answeredHeartbeats chan raft.RPC // at most one, which raft has not got yet
 }
 
 // poolSize is how many idle connections raft keeps to each member.
@@ -77,37 +80,43 @@ func newTransport(o Options, address raft.ServerAddress, log hclog.Logger) *tran
 	if o.Resolve != nil {
 		config.ServerAddressProvider = resolver(o.Resolve)
 	}
-	t := &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(config), streams: streams, incoming: make(chan raft.RPC), started: make(chan struct{}), closed: make(chan struct{})}
-	t.forwarding.Add(1)
-	go t.forward()
+	t := &transport{
+		NetworkTransport: raft.NewNetworkTransportWithConfig(config), self: raft.ServerID(o.ID.String()), streams: streams,
+		incoming: make(chan raft.RPC), answeredHeartbeats: make(chan raft.RPC, 1), started: make(chan struct{}), closed: make(chan struct{}),
+	}
+	t.forwarding.Go(t.forward)
+	t.forwarding.Go(t.forwardHeartbeats)
 	return t
 }
 
 // forward passes the requests of other members to raft, until the transport is closed.
 func (t *transport) forward() {
-	defer t.forwarding.Done()
 	for {
 		select {
 		case r := <-t.NetworkTransport.Consumer():
 			if !t.admits(r) {
 				continue
 			}
-			if err := t.firstVote.quorum.Load().edge.adapt(r); err != nil {
-				r.Respond(nil, err)
+			if response, err := t.firstVote.quorum.Load().edge.adapt(r); response != nil || err != nil {
+				r.Respond(response, err)
 				continue
 			}
 			if vote, ok := r.Command.(*raft.RequestPreVoteRequest); ok && t.firstVote.applies(vote) {
 				t.forwarding.Go(func() { t.forwardVote(r, vote) })
 				continue
 			}
-			select {
-			case t.incoming <- r:
-			case <-t.closed:
-				return
-			}
+			t.pass(r)
 		case <-t.closed:
 			return
 		}
+	}
+}
+
+// pass waits until raft's main loop takes a request, or the transport is closed.
+func (t *transport) pass(call raft.RPC) {
+	select {
+	case t.incoming <- call:
+	case <-t.closed:
 	}
 }
 
@@ -123,25 +132,23 @@ func (t *transport) Close() error {
 }
 
 // campaign makes this node's raft stand for election at once, as a TimeoutNow request does (section
-// 3.10 of the Raft thesis). The parameter self is this node's id. raft must be running already.
+// 3.10 of the Raft thesis). raft must be running already.
 // This is for the only member of a quorum, and for a voter whose leader is dead. Neither need wait for
 // the election timeout.
-func (t *transport) campaign(self raft.ServerID) {
+func (t *transport) campaign() {
 	unread := make(chan raft.RPCResponse, 1) // has room for raft's response, which is not needed
-	select {
-	case t.incoming <- raft.RPC{Command: t.timeoutNowRequest(self), RespChan: unread}:
-	case <-t.closed:
-	}
+	t.pass(raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.header()}, RespChan: unread})
 }
 
 // sendTimeoutNow sends a TimeoutNow request to a member, which then stands for election at once. It
-// returns when the member has responded. The parameter self is this node's id.
-func (t *transport) sendTimeoutNow(self, member raft.ServerID, address raft.ServerAddress) error {
-	return t.TimeoutNow(member, address, t.timeoutNowRequest(self), &raft.TimeoutNowResponse{})
+// returns when the member has responded.
+func (t *transport) sendTimeoutNow(member raft.ServerID, address raft.ServerAddress) error {
+	return t.TimeoutNow(member, address, &raft.TimeoutNowRequest{RPCHeader: t.header()}, &raft.TimeoutNowResponse{})
 }
 
-func (t *transport) timeoutNowRequest(sender raft.ServerID) *raft.TimeoutNowRequest {
-	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(sender), Addr: []byte(t.LocalAddr())}}
+// header returns the header of this node's messages.
+func (t *transport) header() raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.self), Addr: []byte(t.LocalAddr())}
 }
 
 // resolver is [Options.Resolve] as a raft.ServerAddressProvider.
