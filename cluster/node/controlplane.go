@@ -201,9 +201,6 @@ func (n *Node) onLeadership(term wire.Term) {
 	if !c.awaitOpened(n.run.ctx) {
 		return
 	}
-	if term != 0 && n.testHooks.OnLeadership != nil {
-		n.testHooks.OnLeadership(term)
-	}
 	c.supervisor.SetTerm(term)
 	// The controller does not fetch metadata from other nodes. When this node stops being the
 	// controller, the puller must begin to fetch.

@@ -18,18 +18,16 @@ import (
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/storage/room"
-	"github.com/kraftgo/kraftgo/wire"
 )
 
 // Hooks has what tests replace in a node: its network, its disks, and what is called at some
 // events. If a field is nil, the node uses the real network or disk, or calls nothing.
 type Hooks struct {
-	Dial         func(ctx context.Context, address string) (net.Conn, error)
-	TuneQuorum   func(*quorum.Options)     // changes how the quorum is opened
-	TuneDisk     func(*disk.Options)       // changes how the log directory is opened
-	OpenOffsets  func() (*kv.Store, error) // opens the store of the offsets
-	Applied      func(*metadata.Image)     // called with every new image of the metadata
-	OnLeadership func(wire.Term)           // called when this node becomes the controller
+	Dial        func(ctx context.Context, address string) (net.Conn, error)
+	TuneQuorum  func(*quorum.Options)     // changes how the quorum is opened
+	TuneDisk    func(*disk.Options)       // changes how the log directory is opened
+	OpenOffsets func() (*kv.Store, error) // opens the store of the offsets
+	Applied     func(*metadata.Image)     // called with every new image of the metadata
 	// OpenBucket takes the place of [bucket.Open].
 	OpenBucket func(address, keyFile string) (*bucket.Bucket, error)
 	// TuneBucketTransport changes how the node replicates through a bucket.

@@ -13,6 +13,7 @@
 // topics with one replica and acks=1, and an upgrade that is finalized during the faults.
 //
 //   - Connections are refused or dropped in one direction while the process lives, and names are stale.
+//   - With "late messages", single requests and responses of raft overtake each other. No term may have two winners.
 //   - The metadata reaches one broker late, and a node may start without its coordinators' store.
 //   - A supervisor stops or wipes one node after the other whenever the probes allow it. That must
 //     never lose the quorum or a record.

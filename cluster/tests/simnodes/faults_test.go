@@ -78,7 +78,8 @@ var dataFaults = map[string]dataFault{
 	"metadata lag": func(d *dataSimulation, x *simNode) func() {
 		return d.net.DelayMetadata(x.host, d.between(300*time.Millisecond, 1500*time.Millisecond))
 	},
-	"hung syncs": func(_ *dataSimulation, x *simNode) func() { return x.disk.HangSyncs() },
+	"late messages": func(d *dataSimulation, x *simNode) func() { return simFaults["late messages"](d.simulation, x) },
+	"hung syncs":    func(_ *dataSimulation, x *simNode) func() { return x.disk.HangSyncs() },
 }
 
 // maxWaitForWrite is how long a power cut waits, in order to come within a write.

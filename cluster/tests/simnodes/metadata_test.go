@@ -35,7 +35,7 @@ import (
 // where faults can be caused, and the clock is fake. Each seed is one run.
 //
 // The run checks at all times that
-//   - no two nodes are the controller in the same term;
+//   - no two nodes win the same term;
 //   - no broker is fenced while it still regards its own session as valid;
 //   - all nodes have equal hashes of the metadata at equal indexes.
 //
@@ -148,8 +148,8 @@ func (s *simulation) checkFencedBrokers(m *metadata.Image) {
 	}
 }
 
-// noteController notes that a node became the controller in a term. It fails the run if another
-// node was the controller in that term.
+// noteController notes that a node has won the election of a term. It fails the run if another
+// node has won that term, also if neither goes on to commit an entry.
 func (s *simulation) noteController(x *simNode, directory wire.UUID, term wire.Term) {
 	s.mu.Lock()
 	other, ok := s.controllers[term]
@@ -523,6 +523,10 @@ var simFaults = map[string]func(s *simulation, x *simNode) (undo func()){
 			x.restartIfAsked()
 		}
 	},
+	// Single messages of raft are late, by up to more than an election takes.
+	"late messages": func(s *simulation, _ *simNode) func() {
+		return s.net.DelayRaftMessages(0.1+0.4*s.random.Float64(), s.between(time.Second, 5*time.Second))
+	},
 	"flipped bit": (*simulation).flipMetadataBit,
 	"failing disk": func(s *simulation, x *simNode) func() {
 		x.store.FailAppends(1 + s.random.IntN(5))
@@ -586,7 +590,7 @@ var simFamilies = []simFamily{
 	{"networks break", 5, func(s *simulation) { s.causeFaults(60*time.Second, "isolate", "halves", "one way") }, 3},
 	{"disks fail", 3, func(s *simulation) { s.causeFaults(60*time.Second, "hung disk", "failing disk", "kill") }, 3},
 	{"all of it", 5, func(s *simulation) {
-		s.causeFaults(60*time.Second, "kill", "stop", "isolate", "halves", "one way", "hung disk", "failing disk")
+		s.causeFaults(60*time.Second, "kill", "stop", "isolate", "halves", "one way", "hung disk", "failing disk", "late messages")
 	}, 3},
 	{"seven nodes", 7, func(s *simulation) {
 		s.causeFaults(45*time.Second, "kill", "stop", "isolate", "halves", "one way", "hung disk", "failing disk")
@@ -594,6 +598,27 @@ var simFamilies = []simFamily{
 	{"directories are lost and nodes move", 5, (*simulation).replaceNodes, 2},
 	{"a long partition", 5, (*simulation).longDisconnection, 1},
 	{bitsFlip, 5, func(s *simulation) { s.causeFaults(120*time.Second, "flipped bit") }, 10},
+	{"messages overtake each other", 3, (*simulation).electWithLateMessages, 10},
+}
+
+// electWithLateMessages makes the followers depose their leader again and again, while half of raft's messages are late.
+// So the second follower often stands for election before the first has its votes.
+func (s *simulation) electWithLateMessages() {
+	for range 100 {
+		s.faultCounts["late messages"]++
+		undo := s.net.DelayRaftMessages(0.5, 2*time.Second)
+		var followers sync.WaitGroup
+		for _, x := range s.nodes {
+			q := x.currentProcess().Quorum()
+			if leader, _, _ := q.Leader(); !leader.IsZero() { // zero after an error
+				followers.Go(func() { q.Depose(leader) })
+			}
+		}
+		followers.Wait()
+		s.pause(s.between(0, 100*time.Millisecond))
+		undo()
+		s.pause(3 * time.Second)
+	}
 }
 
 // replaceNodes restarts some nodes in one of two ways: a member with another address, or a new node

@@ -128,8 +128,7 @@ func (x *simNode) start(kind startKind) {
 				o.Store, o.Snapshots = x.store, x.snapshots
 			}
 		},
-		Applied:      func(m *metadata.Image) { s.checkImage(x, m) },
-		OnLeadership: func(term wire.Term) { s.noteController(x, n.Dir().ID, term) },
+		Applied: func(m *metadata.Image) { s.checkImage(x, m) },
 	}
 	maps.Copy(n.Config.Settings, s.settings)
 	if s.openBucket != nil {
@@ -154,6 +153,11 @@ func (x *simNode) start(kind startKind) {
 	}
 	if x.disk != nil {
 		x.disk.prepareStart(x, n, &h)
+	}
+	tuneQuorum := h.TuneQuorum
+	h.TuneQuorum = func(o *quorum.Options) {
+		tuneQuorum(o)
+		o.OnElected = func(term wire.Term) { s.noteController(x, o.ID, term) }
 	}
 	var err error
 	if n.Node, err = cluster.Start(hooks.With(context.Background(), h), n.Config); err != nil {

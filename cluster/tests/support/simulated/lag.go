@@ -16,6 +16,8 @@ var metadataRequestField = []byte(`"WaitMs":`)
 func (c *conn) markMetadata(p []byte) {
 	if !c.hasWritten.Swap(true) && len(p) > 0 && rpc.Kind(p[0]) == rpc.KindRaft {
 		c.out.hasMetadata.Store(true)
+		c.out.isRaft.Store(true)
+		c.in.isRaft.Store(true)
 	}
 	if !c.in.hasMetadata.Load() && bytes.Contains(p, metadataRequestField) {
 		c.in.hasMetadata.Store(true)
@@ -48,4 +50,31 @@ func (n *Net) DelayMetadata(host string, by time.Duration) (undo func()) {
 func (n *Net) SuspendMetadataLags() (undo func()) {
 	n.areLagsSuspended.Store(true)
 	return func() { n.areLagsSuspended.Store(false) }
+}
+
+// DelayRaftMessages delays a share of raft's requests and responses, each by its own random time, until undo is
+// called. raft has several connections between two nodes, so its messages then overtake each other.
+func (n *Net) DelayRaftMessages(share float64, most time.Duration) (undo func()) {
+	delays := &messageDelays{share, most}
+	n.raftDelays.Store(delays)
+	return func() { n.raftDelays.CompareAndSwap(delays, nil) }
+}
+
+type messageDelays struct {
+	share float64
+	most  time.Duration
+}
+
+// raftDelay returns how much later than usual the next write of a stream arrives.
+func (s *stream) raftDelay() time.Duration {
+	delays := s.net.raftDelays.Load()
+	if delays == nil || !s.isRaft.Load() {
+		return 0
+	}
+	s.net.mu.Lock()
+	defer s.net.mu.Unlock()
+	if s.net.random.Float64() >= delays.share {
+		return 0
+	}
+	return time.Duration(s.net.random.Int64N(int64(delays.most)))
 }

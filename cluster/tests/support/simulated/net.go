@@ -34,6 +34,7 @@ type Net struct {
 
 	metadataLags     map[string]time.Duration // by receiving host: see DelayMetadata
 	areLagsSuspended atomic.Bool
+	raftDelays       atomic.Pointer[messageDelays] // see DelayRaftMessages; nil: there are none
 
 	gates                          []*Gate              // those that are closed
 	refusedAt                      map[string]time.Time // by listening host: when a gate last refused a connection

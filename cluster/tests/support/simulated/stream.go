@@ -18,7 +18,7 @@ type stream struct {
 	// The host that has opened the connection, and the address that it has dialled.
 	dialler, dialled string
 
-	hasMetadata atomic.Bool // see markMetadata
+	hasMetadata, isRaft atomic.Bool // see markMetadata
 
 	mu            sync.Mutex // the lock of the network may be taken under it, and no other
 	cond          *sync.Cond // is woken after each change of the fields below, and of the network's cuts
@@ -123,7 +123,7 @@ func (s *stream) read(p []byte) (int, error) {
 
 // write writes p, which arrives after the delay of the network. It waits while the buffer is full.
 func (s *stream) write(p []byte) (int, error) {
-	at := time.Now().Add(s.net.delay() + s.net.distance(s.from, s.to) + s.metadataLag() + s.net.retransmissions(s.from, s.to))
+	at := time.Now().Add(s.net.delay() + s.net.distance(s.from, s.to) + s.metadataLag() + s.raftDelay() + s.net.retransmissions(s.from, s.to))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for {
