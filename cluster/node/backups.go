@@ -45,11 +45,10 @@ func backupNode(n *Node) backup.Node {
 }
 
 func backupStart(n *Node) backup.Start {
-	s := backup.Start{Settings: n.config.Settings, IsSecure: n.security.IsSecure()}
-	for _, e := range n.sockets.Endpoints {
-		s.Listeners = append(s.Listeners, datadir.LastListener{Name: e.Name, Protocol: e.Protocol})
-	}
-	return s
+	isSecure := n.security.IsSecure()
+	return backup.Start{Settings: n.config.Settings, IsSecure: isSecure, CheckProtection: func(original datadir.LastStart) error {
+		return n.last.CheckRestore(original, n.sockets.Endpoints, isSecure)
+	}}
 }
 
 // prepare reads the point that a founder is to restore. It is called before the node writes its identity. A

@@ -59,7 +59,7 @@ func (r *Restore) Run(ctx context.Context) error {
 	if note.Address == "" {
 		return nil
 	}
-	if err := checkProtection(note.Protection, r.Start); err != nil {
+	if err := r.Start.CheckProtection(note.Protection); err != nil {
 		return err
 	}
 	if note.IsTakeOver {

@@ -27,9 +27,10 @@ type restoreNote struct {
 
 // Start is how the node that is to be restored was started.
 type Start struct {
-	Settings  map[string]string
-	Listeners []datadir.LastListener
-	IsSecure  bool // the node has the authority or the certificate of a secure cluster
+	Settings map[string]string
+	IsSecure bool // the node has the authority or the certificate of a secure cluster
+	// CheckProtection returns an error if the node is less protected than the original, and not on purpose.
+	CheckProtection func(original datadir.LastStart) error
 }
 
 func openSource(n *Node, address string) (*bucket.Bucket, error) {
@@ -67,7 +68,7 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 	if err != nil {
 		return nil, err
 	}
-	if err := checkProtection(content.Protection, start); err != nil {
+	if err := start.CheckProtection(content.Protection); err != nil {
 		return nil, err
 	}
 	if names := settingsLeftBehind(content, start.Settings); len(names) > 0 {

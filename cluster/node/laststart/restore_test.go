@@ -1,4 +1,4 @@
-package backup
+package laststart
 
 import (
 	"fmt"
@@ -6,25 +6,26 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
-	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/cluster/node/sockets"
 )
 
 // startOf returns the start with words such as NAME:PROTOCOL and SETTING=VALUE. Without a listener, it has the default one.
-func startOf(text string) Start {
-	s := Start{Settings: map[string]string{}}
+func startOf(text string) (*Settings, []sockets.Endpoint) {
+	given := map[string]string{}
+	var endpoints []sockets.Endpoint
 	for word := range strings.FieldsSeq(text) {
 		if name, value, ok := strings.Cut(word, "="); ok {
-			s.Settings[name] = value
+			given[name] = value
 			continue
 		}
 		name, protocol, _ := strings.Cut(word, ":")
-		s.Listeners = append(s.Listeners, datadir.LastListener{Name: name, Protocol: protocol})
-		s.Settings["listeners"] += name + "://:0,"
+		endpoints = append(endpoints, sockets.Endpoint{Name: name, Protocol: protocol})
+		given["listeners"] += name + "://:0,"
 	}
-	if s.Listeners == nil {
-		s.Listeners = []datadir.LastListener{{Name: "PLAINTEXT", Protocol: "PLAINTEXT"}}
+	if endpoints == nil {
+		endpoints = []sockets.Endpoint{{Name: "PLAINTEXT", Protocol: "PLAINTEXT"}}
 	}
-	return s
+	return New(nil, given, ""), endpoints
 }
 
 func TestARestoreDemandsWhatTheListenersDid(t *testing.T) {
@@ -48,22 +49,16 @@ func TestARestoreDemandsWhatTheListenersDid(t *testing.T) {
 		"the audience for all listeners": {audience, "B:SASL_SSL sasl.oauthbearer.expected.audience=us", accepted},
 		"retention":                      {"log.retention.hours=9000", "", "--set log.retention.hours=9000"},
 	} {
-		o := startOf(c.original)
-		delete(o.Settings, "listeners")
-		err := checkProtection(datadir.LastStart{Settings: o.Settings, Listeners: o.Listeners}, startOf(c.restored))
+		o, endpoints := startOf(c.original)
+		delete(o.given, "listeners")
+		original := datadir.LastStart{Settings: o.given}
+		for _, l := range o.listeners(endpoints) {
+			original.Listeners = append(original.Listeners, l.LastListener)
+		}
+		restored, endpoints := startOf(c.restored)
+		err := restored.CheckRestore(original, endpoints, false)
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got the error %v, want %q", name, err, c.want)
 		}
-	}
-}
-
-func TestSettingsThatAreLeftBehindAreNamed(t *testing.T) {
-	c := &Content{
-		NodeSettings: []string{"given", "in.metadata", "left"},
-		Protection:   datadir.LastStart{IsSecure: true, Settings: map[string]string{"cluster.acls": "enforced"}},
-		Records:      []metadata.Record{&metadata.ConfigRecord{Resource: metadata.Resource{Type: metadata.ResourceBroker}, Name: "in.metadata"}},
-	}
-	if got := fmt.Sprint(settingsLeftBehind(c, map[string]string{"given": ""})); got != "[left]" {
-		t.Errorf("got %s, want [left]", got)
 	}
 }
