@@ -42,6 +42,8 @@ type Config struct {
 	// OpensRegistry makes a new node serve the schema registry on all addresses, unless a setting gives it
 	// one. It has no effect in a cluster that was created before release 0.7.
 	OpensRegistry bool
+	// Unattended says that no operator starts the node, so it cannot be given further settings. [Config.Settle] sets it.
+	Unattended bool
 	// Readmit lets a broker that was removed from the cluster come back, with the replicas in its
 	// directory.
 	Readmit bool

@@ -29,7 +29,7 @@ type Beginning struct {
 }
 
 // Settle decides whether a node founds a cluster, joins one, or starts again. It sets the fields
-// Found, Join and Seeds of c accordingly. This is for a node that is started with the same
+// Found, Join, Seeds and Unattended of c accordingly. This is for a node that is started with the same
 // arguments each time.
 //
 // If the data directory is that of an existing node, Settle changes nothing, and this node is
@@ -39,6 +39,7 @@ type Beginning struct {
 // none in this time, the node founds one. Without seeds, it first listens whether a cluster calls
 // this node's address, and returns an error if one does.
 func (c *Config) Settle(ctx context.Context, b Beginning) error {
+	c.Unattended = true
 	hasNode, err := datadir.Prepare(c.Data)
 	if err != nil || hasNode {
 		return err

@@ -261,6 +261,9 @@ const LevelOfOpenRegistry int16 = 7
 // default does so for the schema registry too. Only a new cluster gets it, so that no other opens a port.
 const OpenRegistryKey = "registry.follows.listeners"
 
+// LevelOfSafeguards is the lowest level at which brokers report their safeguards, for the comparison with new nodes.
+const LevelOfSafeguards int16 = 8
+
 // releases are the releases that introduced the levels, from level 1 on. The record that finalises
 // a level contains the release that introduced it. So a program that is too old for the level can
 // name this release in its error, as the one to install.

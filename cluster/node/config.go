@@ -27,6 +27,7 @@ type Config struct {
 	Users           []User
 	OwnNames        []string
 	OpensRegistry   bool
+	Unattended      bool
 	Readmit         bool
 	Rejoin          bool
 	ReplaceIfCopied bool

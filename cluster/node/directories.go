@@ -76,6 +76,7 @@ func (n *Node) openDirectory() (err error) {
 		n.connections.encryptionRequired.Store(true)
 	}
 	n.last = laststart.New(n.dir, c.Settings, c.Flags)
+	n.last.Inherit(n.inherited, n.log)
 	if !c.Found && !c.Join {
 		check := func(settings map[string]string) error { _, err := CheckSettings(settings); return err }
 		if err := n.last.KeepOmittedSettings(c.Data, check, n.log); err != nil {

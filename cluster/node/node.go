@@ -49,14 +49,15 @@ type Node struct {
 	duties    *duty.Board
 	meter     *vitals.Meter
 
-	seeds    seeds.Seeds
-	dir      *datadir.Dir
-	last     *laststart.Settings
-	sockets  sockets.Sockets
-	security *protection.Security
-	metrics  *metrics.Metrics
-	reports  map[*problems.Report]func() any // see publish
-	admin    *admin.Server
+	seeds     seeds.Seeds
+	dir       *datadir.Dir
+	last      *laststart.Settings
+	inherited map[string]string // see [laststart.WeakNodeError]
+	sockets   sockets.Sockets
+	security  *protection.Security
+	metrics   *metrics.Metrics
+	reports   map[*problems.Report]func() any // see publish
+	admin     *admin.Server
 
 	metadata     *feed.LocalCopy
 	quorum       *quorum.Quorum
@@ -82,6 +83,16 @@ const (
 
 // Start implements cluster.Start.
 func Start(ctx context.Context, c Config) (*Node, error) {
+	n, err := start(ctx, c, nil)
+	// Most settings are read before the node has the metadata, so it inherits them by starting again.
+	if weak, ok := errors.AsType[*laststart.WeakNodeError](err); ok && len(weak.Inheritable) > 0 {
+		return start(ctx, c, weak.Inheritable)
+	}
+	return n, err
+}
+
+// start starts a node once. inherited has settings that c omits.
+func start(ctx context.Context, c Config, inherited map[string]string) (*Node, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
@@ -109,7 +120,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 		}
 	}
 	n := newNode(c, testHooks)
-	n.logQueue, n.endLog = logQueue, endLog
+	n.logQueue, n.endLog, n.inherited = logQueue, endLog, inherited
 	defer context.AfterFunc(ctx, n.run.cancel)()
 	n.run.starting.Store(true)
 	for _, step := range []func() error{n.openDirectory, n.bindSockets, n.openMetadata, n.joinGossip, n.openStorage, n.register, n.openPartitions, n.serve, n.openConsole} {

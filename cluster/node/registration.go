@@ -36,6 +36,9 @@ func (n *Node) register() error {
 	if err := n.confirmMetadata(); err != nil {
 		return err
 	}
+	if err := n.checkSafeguards(); err != nil {
+		return err
+	}
 	client := n.connections.client
 	agent := lifecycle.StartAgent(lifecycle.AgentOptions{
 		Cluster: n.dir.ClusterID(), Registration: r, Readmit: n.config.Readmit, Replace: n.config.Replace, ReplicaDamage: n.partitions.damage, Register: client.Register, Heartbeat: timekeeper{n}.heartbeat,

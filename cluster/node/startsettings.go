@@ -16,28 +16,36 @@ const (
 )
 
 // reportStartSettings reports this broker's retention and the like to the controller, so that the
-// cluster can keep them for nodes that lack them. The first try is a part of the start, so a
-// founder's values are stored before another node joins. A failure does not stop the start, since
-// the node has its own values anyway.
+// cluster can keep them for nodes that lack them, and its safeguards. The first try is a part of the
+// start, so a founder's values are stored before another node joins. A failure does not stop the
+// start, since the node has its own values anyway.
 func (n *Node) reportStartSettings(epoch wire.BrokerEpoch) {
-	report := lifecycle.StartSettingsRequest{Broker: n.dir.Broker, Epoch: epoch, Settings: n.settings.AtStart()}
-	m := n.metadata.Image()
-	if len(report.Plan(m)) == 0 {
-		return
+	settings, safeguards := n.settings.AtStart(), n.last.Safeguards(n.sockets.Endpoints)
+	reportedLevel := int16(0) // a higher level allows a longer report
+	report := func(m *metadata.Image) error {
+		r := lifecycle.StartSettingsRequest{Broker: n.dir.Broker, Epoch: epoch, Settings: settings}
+		if m.Level() >= metadata.LevelOfSafeguards {
+			r.Settings.Safeguards = safeguards
+		}
+		if m.Level() >= metadata.LevelOfKeptSettings && len(r.Plan(m)) > 0 {
+			if err := n.sendStartSettings(r); err != nil {
+				return err
+			}
+		}
+		reportedLevel = m.Level()
+		return nil
 	}
-	if m.Level() >= metadata.LevelOfKeptSettings && n.sendStartSettings(report) == nil {
+	if report(n.metadata.Image()) == nil && reportedLevel == metadata.MaxLevel {
 		return
 	}
 	n.run.background.Go(func() {
-		for m.Level() < metadata.LevelOfKeptSettings {
-			if n.metadata.WaitPublished(n.run.ctx, m.Index()+1) != nil {
-				return
-			}
-			m = n.metadata.Image()
-		}
-		for n.sendStartSettings(report) != nil {
-			if !backoff.Sleep(n.run.ctx, startSettingsBackoff) {
-				return
+		for reportedLevel < metadata.MaxLevel && n.run.ctx.Err() == nil {
+			if m := n.metadata.Image(); m.Level() == reportedLevel {
+				if n.metadata.WaitPublished(n.run.ctx, m.Index()+1) != nil {
+					return
+				}
+			} else if report(m) != nil {
+				backoff.Sleep(n.run.ctx, startSettingsBackoff)
 			}
 		}
 	})

@@ -199,7 +199,7 @@ var beginsAtLevel = map[int16][]string{
 		"checksums in checkpoint files and for the indexes of aborted transactions",
 	},
 	8: {
-		"a feature level that release 0.7 does not support, so that no node can go back to it",
+		"the refusal of a new node that lacks the authentication, authorization, audit log, console restrictions, policies or backup of all others",
 	},
 }
 

@@ -26,6 +26,8 @@ var startSettingsKey = notebook.StartSettings.Key
 type StartSettings struct {
 	Given map[string]string `json:"given,omitempty"` // on purpose, at this start
 	Kept  map[string]string `json:"kept,omitempty"`  // by the data directory, from an earlier start
+	// Safeguards is set from [metadata.LevelOfSafeguards] on.
+	Safeguards *Safeguards `json:"safeguards,omitempty"`
 }
 
 // AtStart returns what this broker reports to the controller.
@@ -134,7 +136,7 @@ func NoteStartSettings(m *metadata.Image, id wire.BrokerID, epoch wire.BrokerEpo
 	var records []metadata.Record
 	text, _ := json.Marshal(reported) // it has only texts
 	switch {
-	case len(reported.Given)+len(reported.Kept) == 0:
+	case len(reported.Given)+len(reported.Kept) == 0 && reported.Safeguards == nil:
 		records = removeNote(m, id, startSettingsKey)
 	case string(text) != m.Config(brokerNotes(id))[startSettingsKey]:
 		records = append(records, &metadata.ConfigRecord{Resource: brokerNotes(id), Name: startSettingsKey, Value: new(string(text))})

@@ -5,7 +5,8 @@
 // omitted and were safer than the default. A setting that is given always counts.
 //
 // A new directory has no last start. So the cluster also keeps the settings whose absence deletes
-// data: see [control.NoteStartSettings].
+// data: see [control.NoteStartSettings]. And a new node is compared with the other brokers, or with
+// the original of its backup: see [Settings.CheckNewNode] and [Settings.CheckRestore].
 package laststart
 
 import (
@@ -36,7 +37,7 @@ var restrictiveSettings = map[string]string{
 	"ssl.client.auth": "none", "ssl.enabled.protocols": "", "ssl.cipher.suites": "", "ssl.principal.mapping.rules": "DEFAULT",
 	"connections.max.reauth.ms": "0", "sasl.kerberos.principal.to.local.rules": "DEFAULT",
 	"sasl.oauthbearer.expected.audience": "", "sasl.oauthbearer.expected.issuer": "", "sasl.oauthbearer.sub.claim.name": "sub",
-	"sasl.enabled.mechanisms": "", "audit.log.file": "", "audit.log.events": "", config.GroupsClaim: "", config.GroupsDelimiter: "",
+	mechanismsSetting: "", auditFileSetting: "", auditEventSetting: "", config.GroupsClaim: "", config.GroupsDelimiter: "",
 	"console.enable": "true", "console.read.only": "false", "console.export.enable": "true",
 	config.IDTokens: "false", config.RequiredClaims: "", config.UnknownGroupsDeny: "false",
 }
@@ -46,6 +47,8 @@ type Settings struct {
 	dir   *datadir.Dir
 	given map[string]string // the settings of this start
 	flags string            // from where they are
+	// explicit has those of them that an operator has given, without what the node has added since.
+	explicit map[string]string
 
 	datadir.LastStart
 	written datadir.LastStart // what the directory has now
@@ -55,7 +58,7 @@ type Settings struct {
 // New returns the state of a node that has not run before. settings and flags are those of
 // this start.
 func New(dir *datadir.Dir, settings map[string]string, flags string) *Settings {
-	return &Settings{dir: dir, given: settings, flags: flags}
+	return &Settings{dir: dir, given: settings, flags: flags, explicit: maps.Clone(settings)}
 }
 
 // KeepOmittedSettings adds the protective settings of the last start that this start omits. data is
@@ -152,7 +155,7 @@ func givesForListener(given map[string]string, rest string, listeners []string) 
 func isRestrictive(name, value string) bool {
 	for setting, weakest := range restrictiveSettings {
 		if name == setting || strings.HasPrefix(name, protection.ListenerPrefix) && strings.HasSuffix(name, "."+setting) {
-			if setting == "sasl.enabled.mechanisms" { // the default of a secure cluster has both
+			if setting == mechanismsSetting { // the default of a secure cluster has both
 				return value != "" && !(strings.Contains(value, sasl.ScramSHA256) && strings.Contains(value, sasl.ScramSHA512))
 			}
 			return value != "" && value != weakest && (setting != "ssl.client.auth" || value == "required")

@@ -1,0 +1,74 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
+)
+
+// These pace a new node while it waits for the controller's metadata.
+const (
+	catchUpBackoff     = 20 * time.Millisecond
+	catchUpMaxBackoff  = 500 * time.Millisecond
+	catchUpLogInterval = 3 * time.Second
+)
+
+// checkSafeguards returns an error if this node is new to its cluster, and would weaken it. It is called before the
+// registration, so the node has no replica and no vote.
+func (n *Node) checkSafeguards() error {
+	// A member must start without a controller, since it may be needed to elect one. After a restart its copy of the
+	// metadata may still be empty, so raft's log counts too.
+	wasMember := n.config.Found || n.quorum.IndexAtOpen() > 0 || n.metadata.Image().BrokerByDirectory(n.dir.ID) != nil
+	if wasMember && !n.config.Readmit {
+		return nil
+	}
+	m, err := n.awaitSafeguards()
+	if err != nil || m.BrokerByDirectory(n.dir.ID) != nil {
+		return err
+	}
+	if m.RemovedBrokerDirectory(n.dir.ID) != nil && !n.config.Readmit && !n.config.Rejoin {
+		return nil // the controller refuses it, and says why
+	}
+
+	// No operator reads the refusal of a node that is started to replace a lost one, and the cluster would stay short of it.
+	isBrokerDown := false
+	m.Brokers(func(b *metadata.BrokerInfo) bool {
+		isBrokerDown = b.Fenced
+		return !isBrokerDown
+	})
+	if err := n.last.CheckNewNode(m, n.sockets.Endpoints, n.config.Unattended && isBrokerDown); err != nil {
+		isFirstStart := n.config.Join || n.dir.Generation == 1 // a refused start is not counted
+		return errors.Join(err, n.dir.WithdrawStart(isFirstStart))
+	}
+	return nil
+}
+
+// awaitSafeguards returns an image that is as new as the controller's, and has the report of the cluster's first node.
+func (n *Node) awaitSafeguards() (*metadata.Image, error) {
+	logged := time.Now()
+	for delay := catchUpBackoff; ; delay = backoff.Next(delay, catchUpBackoff, catchUpMaxBackoff) {
+		index, err := n.connections.client.ControllerIndex(n.run.ctx)
+		if err == nil {
+			err = n.metadata.WaitPublished(n.run.ctx, index)
+		}
+		if m := n.metadata.Image(); err == nil && !awaitsFirstReport(m) {
+			return m, nil
+		}
+		if err != nil && time.Since(logged) > catchUpLogInterval {
+			n.log.Info("could not reach the controller; retrying", "error", err)
+			logged = time.Now()
+		}
+		if !backoff.Sleep(n.run.ctx, delay) {
+			return nil, fmt.Errorf("wait for the controller: %w", n.run.ctx.Err())
+		}
+	}
+}
+
+// awaitsFirstReport reports whether the first node of a cluster is still starting. A broker reports before it is unfenced.
+func awaitsFirstReport(m *metadata.Image) bool {
+	return m.Level() == 0 || m.Level() >= metadata.LevelOfSafeguards && len(m.Unfenced()) == 0 && len(control.ReportedSafeguards(m)) == 0
+}
