@@ -261,6 +261,9 @@ const LevelOfOpenRegistry int16 = 7
 // default does so for the schema registry too. Only a new cluster gets it, so that no other opens a port.
 const OpenRegistryKey = "registry.follows.listeners"
 
+// LevelOfAdoptedDefaults is the level with which an upgraded cluster gets those defaults of a new one that need no decision.
+const LevelOfAdoptedDefaults int16 = 8
+
 // LevelOfSafeguards is the lowest level at which brokers report their safeguards, for the comparison with new nodes.
 const LevelOfSafeguards int16 = 8
 

@@ -176,7 +176,6 @@ var beginsAtLevel = map[int16][]string{
 		"a reserve on each disk, with which a full node goes on",
 		"reports of slow nodes",
 		"changes of registry.require.alter while the brokers run",
-		"only if you set them yourself: min.insync.replicas=2, cluster.slow.aside.enable and cluster.memory.percent, which a new cluster has by default; see 'kraftgo manual upgrading'",
 	},
 	6: {
 		"changes of cluster.disk.reserve.bytes while the brokers run",

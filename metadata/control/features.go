@@ -130,6 +130,9 @@ func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpda
 		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfBackups && u.Level >= metadata.LevelOfBackups {
 			records = append(records, forgetCopiedTiering(m)...)
 		}
+		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfAdoptedDefaults && u.Level >= metadata.LevelOfAdoptedDefaults {
+			records = append(records, adoptDefaults(m)...)
+		}
 		for _, f := range followingFeatures {
 			if _, isUpdated := last[f.name]; u.Name == metadata.VersionFeature && m.Level() < f.needs && u.Level >= f.needs && !isUpdated {
 				records = append(records, featureRecord(f.name, f.highest))

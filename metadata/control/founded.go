@@ -59,23 +59,6 @@ func (s Settings) ReportedValues(m *metadata.Image, k *config.Key) []Value {
 	return []Value{{Name: k.Name, Value: "1", Source: SourceDefault}, {Name: TargetReplicasSynonym, Value: values[0].Value, Source: SourceDefault}}
 }
 
-// FoundedDefaults returns the records with the defaults of a new cluster that differ from those of
-// Kafka, and of clusters that earlier releases have founded.
-func FoundedDefaults() []metadata.Record {
-	return []metadata.Record{
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: ReplicasSetting, Value: new("3")},
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.TwoInSyncKey, Value: new("true")},
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.StrictCutOverKey, Value: new("true")},
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: "cluster.balance.enable", Value: new("true")},
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: AsideSetting, Value: new("true")},
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: SecondReplicaSetting, Value: new("60000")},
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: "cluster.memory.percent", Value: new("50")},
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: config.UnknownGroupsDeny, Value: new("true")},
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.OpenRegistryKey, Value: new("true")},
-		&metadata.ConfigRecord{Resource: registryNotes, Name: listenKey, Value: new("true")},
-	}
-}
-
 // ConsoleSetting is the setting that turns a node's web console on.
 const ConsoleSetting = "console.enable"
 

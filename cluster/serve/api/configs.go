@@ -199,6 +199,9 @@ func (b *Broker) describeSelf(r *listen.Request, names []string) (out []message.
 		add(config.OmittedKeptByCluster, strings.Join(byCluster, ","))
 		add(config.OmittedKeptByNode, strings.Join(byNode, ","))
 	}
+	if slices.Contains(names, control.MissingDefaultsReport) {
+		add(control.MissingDefaultsReport, strings.Join(b.Settings.MissingDefaults(b.Controller.Image()), ","))
+	}
 	if slices.Contains(names, measure.ReportSetting) && b.Measure != nil {
 		add(measure.ReportSetting, b.Measure())
 	}

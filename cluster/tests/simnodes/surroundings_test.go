@@ -106,13 +106,14 @@ func (d *dataSimulation) staleName(x *simNode) (undo func()) {
 }
 
 // lowerLevel gives a cluster that was just founded the level and the defaults of one of the last two releases.
+// It lacks the default minimum of in-sync replicas, as if it were older, so that the finalize raises that under faults.
 func (d *dataSimulation) lowerLevel() {
 	level := metadata.MaxLevel - 1 - int16(rand.New(rand.NewPCG(d.seed, 21)).IntN(2))
 	ctx, cancel := contextFor(operatorTimeout)
 	defer cancel()
 	err := d.nodes[0].currentProcess().Controller().Change(ctx, func(*metadata.Image) (records []metadata.Record) {
 		for _, r := range control.FoundedDefaults() {
-			if c := r.(*metadata.ConfigRecord); metadata.LevelOf(c) > level {
+			if c := r.(*metadata.ConfigRecord); metadata.LevelOf(c) > level || c.Name == metadata.TwoInSyncKey {
 				records = append(records, &metadata.ConfigRecord{Resource: c.Resource, Name: c.Name})
 			}
 		}

@@ -1,13 +1,9 @@
 package tests
 
 import (
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -16,12 +12,7 @@ func TestATransactionBeforeTheFinalizeNamesIt(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
-	dir := t.TempDir()
-	if out, err := exec.Command("tar", "-xzf", "../../../testdata/released/c8718d7/clean.tar.gz", "-C", dir).CombinedOutput(); err != nil {
-		t.Fatalf("unpack the directory of the first release: %v, %s", err, out)
-	}
-	node := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Found, c.Data = false, filepath.Join(dir, "data") })
-	sh.Setenv("KRAFTGO_BOOTSTRAP_SERVER", node.Client())
+	startReleased(t, sh, "c8718d7")
 	sh.Must(t, "", "topic", "create", "new-topic")
 	for _, line := range [][]string{{"produce", "new-topic", "--transactional-id", "x"}, {"txn", "describe", "x"}, {"txn", "abort", "x"}} {
 		sh.Fails(t, 2, "run 'kraftgo cluster upgrade finalize'", line...)

@@ -96,6 +96,7 @@ func upgradeFinalize(c *cli.Context) error {
 				return exit.Refuse("nothing was finalized, since these brokers run an older version: %s. Upgrade them, and run this command again", joinIDs(features.Behind))
 			}
 		}
+		missing, missingErr := s.Cluster.MissingDefaults(s.Ctx) // before the finalize adopts some
 		result, err := s.Cluster.FinalizeUpgrade(s.Ctx, c.Bool("dry-run"))
 		if features, _ := s.Cluster.Features(s.Ctx); err == nil && len(features.Behind) > 0 { // without the list, the result still holds
 			fmt.Fprintf(c.App.ErrWriter, "kraftgo: these brokers run an older version, and hold the level back: %s. Upgrade them, and run this command again\n", joinIDs(features.Behind))
@@ -107,11 +108,11 @@ func upgradeFinalize(c *cli.Context) error {
 			return output.PrintResult(c, result, "%s is finalized at %d, the highest level that all brokers support", result.Feature, result.Level)
 		case result.DryRun:
 			err = output.PrintResult(c, result, "%s %d would be finalized; it was %d", result.Feature, result.Level, result.Was)
-			printTurnedOn(c, "that would turn on:", result)
+			printEffects(c, "that would turn on:", result, missing, missingErr)
 			return err
 		}
 		err = output.PrintResult(c, result, "%s %d is finalized; it was %d", result.Feature, result.Level, result.Was)
-		printTurnedOn(c, "that turns on:", result)
+		printEffects(c, "that turns on:", result, missing, missingErr)
 		if result.NeedsComparison() {
 			fmt.Fprintln(c.App.ErrWriter, "next, run 'kraftgo topic compare': at the level before, replicas of compacted topics could come to differ")
 		}
@@ -119,8 +120,22 @@ func upgradeFinalize(c *cli.Context) error {
 	})
 }
 
-func printTurnedOn(c *cli.Context, heading string, result operate.FinalizeResult) {
-	if list := result.TurnsOn(); len(list) > 0 {
+// printEffects says what a finalize turns on, and which defaults of a new cluster it leaves off. missingErr is the error
+// with which these could not be read.
+func printEffects(c *cli.Context, heading string, result operate.FinalizeResult, missing operate.MissingDefaults, missingErr error) {
+	printList(c, heading, result.TurnsOn())
+	if !result.AdoptsDefaults() {
+		return
+	}
+	if missingErr != nil {
+		fmt.Fprintf(c.App.ErrWriter, "kraftgo: 'kraftgo manual upgrading' lists the defaults that change, since the brokers did not name them: %v\n", missingErr)
+	}
+	printList(c, "and these defaults of a new cluster, where you have set no other value:", missing.Adopted)
+	printList(c, "these defaults of a new cluster stay off:", missing.LeftOff)
+}
+
+func printList(c *cli.Context, heading string, list []string) {
+	if len(list) > 0 {
 		fmt.Fprintf(c.App.ErrWriter, "%s\n  - %s\n", heading, strings.Join(list, "\n  - "))
 	}
 }

@@ -33,7 +33,7 @@ copies the last offsets of the groups, and makes the topics writable. Without TO
 follows no new ones. With --wait, start it before you stop the clients: it says which it still waits for.
 
 It also refuses while a default for retention or compaction deletes more here than at the source, since a tool that
-manages a topic may remove the override that protects it. A cluster that was created before release 0.6 only warns.
+manages a topic may remove the override that protects it.
 
 If it is interrupted, topics may stay in the state switching: repeat it, or go back with 'kraftgo mirror resume'.`
 
