@@ -31,8 +31,8 @@ import (
 const protocolMapSetting = "listener.security.protocol.map"
 
 // restrictiveSettings are the settings of listeners that admit fewer clients than their defaults, or
-// give them other names, and those of the audit log and the console. Each is kept if it is omitted, unless
-// it had the value in this map.
+// give them other names, and those of the audit log, the console and the topic policy. Each is kept if it is
+// omitted, unless it had the value in this map.
 var restrictiveSettings = map[string]string{
 	"ssl.client.auth": "none", "ssl.enabled.protocols": "", "ssl.cipher.suites": "", "ssl.principal.mapping.rules": "DEFAULT",
 	"connections.max.reauth.ms": "0", "sasl.kerberos.principal.to.local.rules": "DEFAULT",
@@ -40,6 +40,7 @@ var restrictiveSettings = map[string]string{
 	mechanismsSetting: "", auditFileSetting: "", auditEventSetting: "", config.GroupsClaim: "", config.GroupsDelimiter: "",
 	"console.enable": "true", "console.read.only": "false", "console.export.enable": "true",
 	config.IDTokens: "false", config.RequiredClaims: "", config.UnknownGroupsDeny: "false",
+	config.PolicyMinReplicas: "0", config.PolicyMaxPartitions: "0", config.PolicyConfigs: "", config.PolicyProtected: "",
 }
 
 // Settings is what the data directory has of the last start.

@@ -40,6 +40,8 @@ func TestOmittedSettingsStayIfTheyWereSafer(t *testing.T) {
 		{last: "sasl.oauthbearer.required.claims=hd=a.example", want: "sasl.oauthbearer.required.claims=hd=a.example"},
 		{last: "sasl.oauthbearer.groups.claim.name=groups", want: "sasl.oauthbearer.groups.claim.name=groups"},
 		{last: "sasl.oauthbearer.groups.unknown.deny=true", want: "sasl.oauthbearer.groups.unknown.deny=true"},
+		{last: "cluster.topic.policy.protected=ledger cluster.topic.policy.max.partitions=0", want: "cluster.topic.policy.protected=ledger"},
+		{last: "cluster.topic.policy.protected=ledger", given: "cluster.topic.policy.protected="},
 		{last: "console.export.enable=false", given: "console.export.enable=true"},
 		{last: "sasl.enabled.mechanisms=GSSAPI audit.log.file=audit", want: "sasl.enabled.mechanisms=GSSAPI audit.log.file=audit"},
 		{last: "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN"},

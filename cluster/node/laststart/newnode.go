@@ -56,8 +56,6 @@ func isSafeguard(settings map[string]string, name string) bool {
 	case name == auditEventSetting:
 		byDefault := config.SplitList(config.Lookup(config.Broker, name).Default)
 		return slices.ContainsFunc(config.SplitList(value), func(event string) bool { return !slices.Contains(byDefault, event) })
-	case slices.Contains(config.PolicySettings, name):
-		return value != config.Lookup(config.Broker, name).Default
 	}
 	return isRestrictive(name, value)
 }
