@@ -1,6 +1,8 @@
 package control
 
 import (
+	"fmt"
+
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -53,7 +55,9 @@ var NewDefaults = []NewDefault{
 }
 
 func optionalSetting(name, value, effect, whyNot string) NewDefault {
-	return NewDefault{Key: name, value: value, Setting: name, Effect: effect, WhyNot: whyNot, How: "'kraftgo config set brokers " + name + "=" + value + "'"}
+	pairWord := name + "=" + value
+	how := fmt.Sprintf("'kraftgo config set brokers %s'", pairWord)
+	return NewDefault{Key: name, value: value, Setting: name, Effect: effect, WhyNot: whyNot, How: how}
 }
 
 func (d NewDefault) record() *metadata.ConfigRecord {

@@ -239,7 +239,7 @@ func sampleWords(s suggestion) []string {
 // expressions in the source. Unescaped parts without a sample are left out.
 var sampleFragments = map[string]string{
 	"r.grant": "read topic 7", "grant": "read topic 7", "CommandWord(right)": "alter", "setting": "retention.ms", "differing[0]": "7:0",
-	"pair": "num.partitions=1", "settingWord": "kraftgo.note.00000007", "removalWord": "remove",
+	"pair": "num.partitions=1", "pairWord": "num.partitions=1", "settingWord": "kraftgo.note.00000007", "removalWord": "remove",
 }
 
 // The texts of package operate, such as its errors, mention commands that the user can run. All
