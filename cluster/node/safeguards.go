@@ -41,6 +41,9 @@ func (n *Node) checkSafeguards() error {
 		return !isBrokerDown
 	})
 	if err := n.last.CheckNewNode(m, n.sockets.Endpoints, n.config.Unattended && isBrokerDown); err != nil {
+		if control.WasFoundedSecure(m) {
+			err = fmt.Errorf("%w. The cluster was founded with --secure, so a token of 'kraftgo cluster token' has all that the node needs to log clients in", err)
+		}
 		isFirstStart := n.config.Join || n.dir.Generation == 1 // a refused start is not counted
 		return errors.Join(err, n.dir.WithdrawStart(isFirstStart))
 	}

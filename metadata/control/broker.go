@@ -86,14 +86,18 @@ func RepeatsRegistration(m *metadata.Image, plan []metadata.Record) bool {
 	return b != nil && b.Generation == r.Generation && b.Nonce == r.Nonce && b.Fenced && !b.ShuttingDown
 }
 
+// WasFoundedSecure reports whether the cluster was founded with --secure.
+func WasFoundedSecure(m *metadata.Image) bool {
+	acls, _ := Founded(m, ACLsSetting)
+	return acls == "enforced"
+}
+
 // checkProtection refuses a broker without an encrypted listener for clients, if the cluster was
 // founded as a secure one. The clients of the other brokers could not reach it.
 func checkProtection(m *metadata.Image, r *metadata.RegisterBroker) *Refusal {
 	const ssl, saslSSL = 1, 3 // Kafka's numbers of the protocols
-	acls, _ := Founded(m, ACLsSetting)
-	isSecure := acls == "enforced"
 	encrypts := func(e metadata.Endpoint) bool { return e.Security == ssl || e.Security == saslSSL }
-	if isSecure && !slices.ContainsFunc(r.Endpoints, encrypts) {
+	if WasFoundedSecure(m) && !slices.ContainsFunc(r.Endpoints, encrypts) {
 		return refuse(wire.ErrInvalidRequest, "This cluster was founded with --secure, and the node has no listener that clients of the cluster can use. Join with a token of 'kraftgo cluster token': it contains all that the node needs to make a certificate for such a listener. Or give the node a listener with the protocol SASL_SSL.")
 	}
 	return nil
