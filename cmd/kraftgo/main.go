@@ -14,6 +14,11 @@
 //	     registry; or 'schema check' refused a schema
 //	3    'apply --dry-run' or 'schema diff --exit-code' found a difference
 //	130  a signal ended the command before it was done
+//
+// Old authorities have issued certificates with negative serial numbers, which Java and OpenSSL accept.
+// go.mod allows them too, but 'go install MODULE@VERSION' ignores that.
+//
+//go:debug x509negativeserial=1
 package main
 
 import (
