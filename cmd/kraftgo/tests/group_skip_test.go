@@ -54,7 +54,7 @@ func TestTheSuggestedSkipSkipsOnlyItsRecord(t *testing.T) {
 	q.Must("group reset GROUP --topic TOPIC --to start --yes")
 	q.Want(command, 2, "also drops 1 record before offset 1")
 	command = suggestedSkip(q.Want("group skip GROUP --topic TOPIC -p 0 --offset 3", 0, `value "d"`, "also drops 3 records before offset 3", "--max-records 4"))
-	q.Want("group skip GROUP --offset 3 --max-records 3 --yes", 2, "nothing was changed")
+	q.Want("group skip GROUP TOPIC:0 --offset 3 --max-records 3 --yes", 2, "nothing was changed")
 	wantOffsets(q, "TOPIC,0,0\n")
 	q.Want(command, 0, "skipped the records;")
 	wantOffsets(q, "TOPIC,0,4\n")
@@ -66,11 +66,11 @@ func TestTheSuggestedSkipSkipsOnlyItsRecord(t *testing.T) {
 		Record   struct{ Value string }
 		DryRun   bool
 		Warnings []string
-	}](t, q.Must("group skip GROUP --yes --format json"))
+	}](t, q.Must("group skip GROUP TOPIC:0 --yes --format json"))
 	if report.Offset != 5 || report.New != 6 || report.Before != 0 || report.Record.Value != "f" || report.DryRun || !strings.Contains(fmt.Sprint(report.Warnings), "below the log start 5") {
 		t.Errorf("got %+v, want that the first record of the log is skipped, with a warning", report)
 	}
-	q.Want("group skip GROUP --yes", 2, "has no lag")
+	q.Want("group skip GROUP TOPIC:0 --yes", 2, "has no lag")
 	wantOffsets(q, "TOPIC,0,6\n")
 	for _, wrong := range []string{"TOPIC:0,1", "TOPIC --topic TOPIC", "TOPIC:", "-p 0", "--offset -1", "--max-records 0", "--wait -1s"} {
 		q.Want("group skip GROUP "+wrong, 1)
@@ -106,14 +106,14 @@ func TestSkipFindsTheRecordAmongTransactions(t *testing.T) {
 	q.Want("group skip GROUP --offset 1", 2, "no record at offset 1")
 	q.Want("group skip GROUP --offset 2", 0, `value "aborted"`, "--offset 2 --yes")
 	q.Want("group skip GROUP --offset 6", 0, "1 record before offset 6", "passes 1 aborted record")
-	q.Want(suggestedSkip(q.Want("group skip GROUP --yes", 2, "aborted record before offset 4")), 0, `value "poison"`, "passes 1 aborted record", "read_uncommitted")
+	q.Want(suggestedSkip(q.Want("group skip GROUP TOPIC:0 --yes", 2, "aborted record before offset 4")), 0, `value "poison"`, "passes 1 aborted record", "read_uncommitted")
 	wantOffsets(q, "TOPIC,0,5\n")
-	q.Want("group skip GROUP --yes", 0, `value "next"`)
-	q.Want("group skip GROUP --yes", 2, "only transaction markers")
+	q.Want("group skip GROUP TOPIC:0 --yes", 0, `value "next"`)
+	q.Want("group skip GROUP TOPIC:0 --yes", 2, "only transaction markers")
 	begin("open")
-	q.Want("group skip GROUP --yes", 2, "open at offset 8")
+	q.Want("group skip GROUP TOPIC:0 --yes", 2, "open at offset 8")
 	wantOffsets(q, "TOPIC,0,7\n")
-	q.Want("group skip GROUP --offset 8 --yes", 0, `value "open"`)
+	q.Want("group skip GROUP TOPIC:0 --offset 8 --yes", 0, `value "open"`)
 	wantOffsets(q, "TOPIC,0,9\n")
 }
 
@@ -129,7 +129,7 @@ func TestSkipPassesAGapOfCompaction(t *testing.T) {
 		return sh.Must(t, "", "consume", "t", "--from", "start", "--count", "1") == "poison\n"
 	})
 	sh.Ends(t, 2, "", "group skip g --offset 1", "no record at offset 1")
-	sh.Ends(t, 0, "", "group skip g --yes", `value "poison"`, "goes on at offset 3")
+	sh.Ends(t, 0, "", "group skip g t:0 --yes", `value "poison"`, "goes on at offset 3")
 }
 
 func TestSkipAsksWhichPartition(t *testing.T) {
@@ -138,22 +138,22 @@ func TestSkipAsksWhichPartition(t *testing.T) {
 	q.Shell.WaitForTopic(t, q.Topic+"-3")
 	q.Shell.Must(t, "a\n", q.Words("produce TOPIC-3 -p 0 --transactional-id TOPIC")...)
 	q.Must("group reset GROUP --topic TOPIC-3 --to start --yes")
-	q.Must("group skip GROUP --yes") // leaves the marker, which is a lag without a record
+	q.Must("group skip GROUP TOPIC-3:0 --yes") // leaves the marker, which is a lag without a record
 	q.Want("group skip GROUP", 2, "has no lag")
 	q.Shell.Must(t, "b\n", q.Words("produce TOPIC-3 -p 2")...)
 	q.Want("group skip GROUP", 0, "partition TOPIC-3:2")
 	q.Shell.Must(t, "c\n", q.Words("produce TOPIC-3 -p 1")...)
-	q.Want("group skip GROUP --yes", 2, "which partition?", "lags in 2", "TOPIC-3:1 (at offset 0, lag 1", "TOPIC-3:2 (at offset 0, lag 1")
+	q.Want("group skip GROUP", 2, "which partition?", "lags in 2", "TOPIC-3:1 (at offset 0, lag 1", "TOPIC-3:2 (at offset 0, lag 1")
 	q.Want("group skip GROUP TOPIC", 2, "no committed offset in TOPIC")
 	q.Want("group skip GROUP TOPIC-3:3", 2, "no partition 3")
 	q.Must("group skip GROUP TOPIC-3:1 --yes")
 	wantOffsets(q, "TOPIC-3,0,1\nTOPIC-3,1,1\nTOPIC-3,2,0\n")
 
 	q.Must("group delete GROUP --topic TOPIC-3:1")
-	q.Want("group skip GROUP --yes", 2, "which partition?", "no committed offset in TOPIC-3:1")
+	q.Want("group skip GROUP", 2, "which partition?", "no committed offset in TOPIC-3:1")
 
 	q.Must("group reset GROUP-share --share --topic TOPIC --to start --yes")
-	q.Want("group skip GROUP-share --yes", 2, "share.delivery.count.limit", "dead-letters")
+	q.Want("group skip GROUP-share TOPIC:0 --yes", 2, "share.delivery.count.limit", "dead-letters")
 }
 
 func TestSkipWaitsForMembersAndKeepsItsRecord(t *testing.T) {
@@ -169,14 +169,14 @@ func TestSkipWaitsForMembersAndKeepsItsRecord(t *testing.T) {
 		return member, member.PollRecords(t.Context(), 1).Records()[0]
 	}
 	startWaiting := func() *commandtest.RunningCommand {
-		skip := q.Shell.Start(t, q.Words("group skip GROUP --yes --wait 2m")...)
+		skip := q.Shell.Start(t, q.Words("group skip GROUP TOPIC:0 --yes --wait 2m")...)
 		skip.WaitForStderr(t, "waiting, because")
 		return skip
 	}
 	member, first := join()
 	q.Want("group skip GROUP", 0, "members 1", "warning: the group has 1 member")
-	q.Want("group skip GROUP --yes", 2, "'kraftgo group kick GROUP --all'", "--wait")
-	q.Want("group skip GROUP --yes --wait 1ms", 2, "no members")
+	q.Want("group skip GROUP TOPIC:0 --yes", 2, "'kraftgo group kick GROUP --all'", "--wait")
+	q.Want("group skip GROUP TOPIC:0 --yes --wait 1ms", 2, "no members")
 
 	// The consumer gets past the record by itself.
 	skip := startWaiting()
@@ -211,11 +211,31 @@ func TestSkipShowsRecordsAsTextAndOnlyToReaders(t *testing.T) {
 		t.Errorf("the preview has %d bytes, want only an excerpt", len(stdout))
 	}
 
-	asViewer := []string{"group", "skip", group, "t", "-b", login, "--command-config", properties}
+	asViewer := []string{"group", "skip", group, "t:0", "-b", login, "--command-config", properties}
 	stdout, stderr, code := sh.Run("", asViewer...)
 	commandtest.WantTexts(t, stdout+stderr, "new 1", "may not read topic t", "--offset 0 --yes")
 	if code != 0 || strings.Contains(stdout, "secret") {
 		t.Errorf("exit %d, %q; want 0, and the plan without the record", code, stdout)
 	}
 	sh.Fails(t, 2, "acl grant viewer read topic t", append(asViewer, "--yes")...)
+}
+
+func TestSkipDoesNotGuessAmongTheVisibleTopics(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	login := sh.StartWithACLs(t)
+	properties := filepath.Join(t.TempDir(), "ann.properties")
+	sh.Must(t, "", "user", "add", "ann", "--generate", "--out", properties)
+	for _, topic := range []string{"clicks", "payments"} {
+		sh.Ends(t, 0, "", "topic create --partitions 1 "+topic)
+		sh.Ends(t, 0, "a\nb\n", "produce "+topic)
+		sh.Ends(t, 0, "", "group reset ledger --to start --yes --topic "+topic)
+	}
+	sh.Ends(t, 0, "", "acl grant ann consume topic clicks --group ledger")
+	skip := "group skip ledger -b " + login + " --command-config " + properties
+	sh.Ends(t, 0, "", skip, "clicks:0", "may not see")
+	sh.Ends(t, 1, "", skip+" --yes", "TOPIC:PARTITION")
+	sh.Ends(t, 1, "", skip+" --topic clicks --offset 0 --yes", "TOPIC:PARTITION")
+	sh.Ends(t, 0, "", "group export ledger", "clicks,0,0")
+	sh.Ends(t, 0, "", skip+" --topic clicks --partition 0 --yes", "skipped the record")
 }

@@ -27,7 +27,7 @@ const skipHelp = `Example:
   kraftgo group skip ledger refunds:2 --offset 41 --max-records 2 --yes --wait 5m
 
 The command commits the offset after a poison record. The record stays in the topic. The preview prints the command that skips it, and
-that command skips no other record if it runs again. Without --offset, each run with --yes skips one more.
+that command skips no other record if it runs again. --yes needs TOPIC:PARTITION, and without --offset each run skips one more.
 
 By default, the record is the next one that a read_committed consumer gets: transaction markers, aborted records and the gaps of
 compaction are passed. Consumers commit in batches, so theirs may be a later one: give --offset from their error. The records before it
@@ -76,6 +76,9 @@ func readSkipQuery(c *cli.Context) (group string, q operate.SkipQuery, err error
 		return "", q, errors.New("one record is skipped at a time: name one topic, and one partition")
 	case len(topics) == 0 && c.IsSet("partition"):
 		return "", q, errors.New("--partition of which topic? Give TOPIC:PARTITION after the group")
+	case c.Bool("yes") && len(choice.Partitions) == 0:
+		// The only partition that lags need not be the stuck one: ACLs hide topics without an error.
+		return "", q, errors.New("--yes needs the partition of the record: give TOPIC:PARTITION from the consumer's error after the group. Without --yes, the command shows where the group lags")
 	case c.Int64("offset") < 0:
 		return "", q, fmt.Errorf("--offset %d: want a number from 0", c.Int64("offset"))
 	case c.Int64("max-records") < 1:
@@ -147,6 +150,11 @@ func groupSkip(c *cli.Context) error {
 		if !report.DryRun {
 			output.PrintNote(c, "skipped the %s; the group goes on at offset %d", plural.Pick(plan.Before+1, "record", "records"), plan.New)
 			return nil
+		}
+		if query.Topic == "" {
+			if isRestricted, _ := s.Cluster.IsRestricted(s.Ctx); isRestricted { // false after an error
+				output.PrintNote(c, "note: the group may instead be stuck in a topic that this user may not see")
+			}
 		}
 		if query.Offset == nil {
 			output.PrintNote(c, "note: if the consumer's error names another offset, give it with --offset")
