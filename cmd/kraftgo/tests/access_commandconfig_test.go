@@ -33,7 +33,7 @@ func TestCommandConfig(t *testing.T) {
 	sh.Fails(t, 2, "no broker answers at "+node.Client(), "topic", "list")
 }
 
-// --command-config accepts the properties file of any client. The group and the acks setting in the
+// --command-config accepts the properties file of any client. The start offset and the acks in the
 // file apply, unless a flag is given for them.
 func TestCommandConfigOfAClient(t *testing.T) {
 	t.Parallel()
@@ -49,14 +49,13 @@ func TestCommandConfigOfAClient(t *testing.T) {
 	sh.Setenv("KRAFTGO_COMMAND_CONFIG", name)
 	sh.Must(t, "", "topic", "create", "t")
 	sh.Must(t, "one\ntwo\n", "produce", "t")
-	if got := sh.Must(t, "", "consume", "t", "--count", "1"); got != "one\n" {
-		t.Errorf("the group begins with %q, want the first record", got)
-	}
-	if got := sh.Must(t, "", "consume", "t", "--count", "1"); got != "two\n" {
-		t.Errorf("the group goes on with %q, want the second record", got)
+	for range 2 {
+		if got := sh.Must(t, "", "consume", "t", "--count", "1"); got != "one\n" {
+			t.Errorf("a run without --group begins with %q, want the first record", got)
+		}
 	}
 	if got := sh.Must(t, "", "consume", "t", "--group", "other", "--count", "1"); got != "one\n" {
-		t.Errorf("another group begins with %q, want the first record", got)
+		t.Errorf("a group begins with %q, want the first record", got)
 	}
 	if err := os.WriteFile(name, []byte(file+"acks=2\n"), 0o666); err != nil {
 		t.Fatal(err)

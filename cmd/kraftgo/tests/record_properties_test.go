@@ -18,17 +18,17 @@ func TestThePropertiesOfAnApplicationMoveItsOffsetsOnlyIfAsked(t *testing.T) {
 		property, flags, printed string
 		committed                int
 	}{
-		{"enable.auto.commit=false", "", "bc", 1},
+		{"", "", "abc", 1},
+		{"enable.auto.commit=true", "", "abc", 1},
 		{"enable.auto.commit=FALSE", "--group GROUP", "bc", 1},
-		{"enable.auto.offset.store=false", "", "bc", 1},
+		{"enable.auto.offset.store=false", "--group GROUP", "bc", 1},
 		{"auto.offset.reset=latest", "--value a", "a", 1},
 		{"enable.auto.commit=true", "--key k", "abc", 1},
 		{"", "--header h=1", "abc", 1},
 		{"", "--where x=1", "", 1},
 		{"", "--last 1", "c", 1},
-		{"", "--value c --group-protocol classic", "c", 1},
 		{"", "--value b --group GROUP", "b", 3},
-		{"group.protocol=CONSUMER", "", "bc", 3},
+		{"group.protocol=CONSUMER", "--group GROUP", "bc", 3},
 	} {
 		group := fmt.Sprint("g", i)
 		sh.Must(t, "", "group", "reset", group, "--topic", "t", "--to", "offset:1", "--yes")

@@ -25,7 +25,7 @@ func Flags(own ...cli.Flag) []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "command-config", EnvVars: []string{"KRAFTGO_COMMAND_CONFIG"},
-			Usage: "read Kafka's client properties (security.protocol, sasl.*, ssl.*, acks, group.id and others) from `FILE`",
+			Usage: "read Kafka's client properties (security.protocol, sasl.*, ssl.*, acks and others) from `FILE`",
 		},
 		&cli.StringFlag{
 			Name: "profile", EnvVars: []string{"KRAFTGO_PROFILE"},

@@ -10,32 +10,25 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // The file of --command-config is often that of a running application, borrowed for its login. This
 // file keeps a command from acting as that application with only a part of its properties.
 
-// isSearch reports whether 'kraftgo consume' prints only some of the records that it reads.
-func isSearch(c *cli.Context) bool {
-	return slices.ContainsFunc([]string{"key", "value", "header", "where", "last"}, c.IsSet)
-}
-
-// adaptToFileGroup is for a consumer whose group only the file names. It sets the flags that follow
-// from that, and removes group.id from properties if the run stays outside the group.
-func adaptToFileGroup(c *cli.Context, properties map[string]string) error {
+// setGroupFlags sets the flags of 'kraftgo consume' that follow from the properties of a group member.
+// Only --group joins a group: a member takes partitions from the application, and commits for it.
+func setGroupFlags(c *cli.Context, properties map[string]string) error {
 	switch {
-	case c.IsSet("group-protocol"): // the user asks for a membership
-	case isSearch(c):
-		// A member would take partitions from the application, and search only those.
-		output.PrintNote(c, "kraftgo: a search does not join group %s, which %s names, and commits nothing",
-			escape.Name(properties["group.id"]), c.String("command-config"))
-		delete(properties, "group.id")
-		if !c.IsSet("from") {
-			return c.Set("from", "start") // it finds all that a member would find
+	case c.IsSet("group"):
+		if !c.IsSet("group-protocol") && strings.EqualFold(properties["group.protocol"], "consumer") {
+			return c.Set("group-protocol", "consumer")
 		}
-	case strings.EqualFold(properties["group.protocol"], "consumer"):
-		return c.Set("group-protocol", "consumer")
+	case properties["group.id"] != "":
+		output.PrintNote(c, "kraftgo: group.id in %s has no effect: only --group joins a group", c.String("command-config"))
+		isSearch := slices.ContainsFunc([]string{"key", "value", "header", "where", "last"}, c.IsSet)
+		if isSearch && !c.IsSet("from") && !c.IsSet("partition") {
+			return c.Set("from", "start") // it finds all that the application has got
+		}
 	}
 	return nil
 }
@@ -43,8 +36,7 @@ func adaptToFileGroup(c *cli.Context, properties map[string]string) error {
 // commitSwitches are the properties that turn automatic commits off. The last two are librdkafka's.
 var commitSwitches = []string{"enable.auto.commit", "auto.commit.enable", "enable.auto.offset.store"}
 
-// WhyNoCommits returns why 'kraftgo consume' must not commit offsets, or "" if it may. It must be
-// called before [SetFlags], after which the file's group looks like that of --group.
+// WhyNoCommits returns why 'kraftgo consume' must not commit offsets, or "" if it may.
 func WhyNoCommits(c *cli.Context) (string, error) {
 	name := c.String("command-config")
 	properties, err := Read(c, name)
@@ -56,9 +48,6 @@ func WhyNoCommits(c *cli.Context) (string, error) {
 		if value := properties[property]; value != "" && !isTrue(value) {
 			return name + " has " + property + "=" + value, nil
 		}
-	}
-	if isSearch(c) && !c.IsSet("group") {
-		return "this is a search without --group", nil
 	}
 	return "", nil
 }

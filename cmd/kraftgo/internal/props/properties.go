@@ -15,7 +15,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // supportedProperties are the client properties of Kafka that have an effect on all commands.
@@ -29,7 +28,7 @@ var harmlessProperties = append(strings.Fields(`
 	bootstrap.resolve.timeout.ms buffer.memory buffer.memory.allocation.strategy check.crcs client.dns.lookup
 	compression.gzip.level compression.lz4.level compression.zstd.level connections.max.idle.ms default.api.timeout.ms
 	delivery.timeout.ms enable.auto.commit enable.idempotence enable.metrics.push exclude.internal.topics fetch.max.bytes
-	fetch.max.wait.ms fetch.min.bytes group.instance.id group.protocol group.remote.assignor heartbeat.interval.ms
+	fetch.max.wait.ms fetch.min.bytes group.id group.instance.id group.protocol group.remote.assignor heartbeat.interval.ms
 	interceptor.classes internal.throw.on.fetch.stable.offset.unsupported key.deserializer key.serializer linger.ms
 	max.block.ms max.in.flight.requests.per.connection max.partition.fetch.bytes max.poll.interval.ms max.poll.records
 	max.request.size metadata.cluster.check.enable metadata.max.age.ms metadata.max.idle.ms
@@ -51,7 +50,7 @@ var harmlessProperties = append(strings.Fields(`
 // has not set such a flag, the command uses the value of the property.
 var flagProperties = map[string]map[string]string{
 	"produce": {"acks": "acks", "compression.type": "compression"},
-	"consume": {"group.id": "group", "auto.offset.reset": "from", "isolation.level": "isolation"},
+	"consume": {"auto.offset.reset": "from", "isolation.level": "isolation"},
 }
 
 // ReadSettingsFile returns the settings in a file. It reads the file only once in a run of the
@@ -157,9 +156,8 @@ func SetFlags(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	usesFileGroup := c.Command.Name == "consume" && properties["group.id"] != "" && !c.IsSet("group") && !c.IsSet("share") && !c.IsSet("partition")
-	if usesFileGroup {
-		if err := adaptToFileGroup(c, properties); err != nil {
+	if c.Command.Name == "consume" {
+		if err := setGroupFlags(c, properties); err != nil {
 			return err
 		}
 	}
@@ -171,18 +169,13 @@ func SetFlags(c *cli.Context) error {
 		case c.IsSet("share"):
 			fmt.Fprintf(c.App.ErrWriter, "kraftgo: %s in %s has no effect with --share\n", property, name)
 			continue
-		case property == "group.id" && c.IsSet("partition"):
-			continue // a run that chooses its partitions is no member of a group
 		case property == "auto.offset.reset" && (c.IsSet("partition") || !c.IsSet("group") && properties["group.id"] == ""):
-			continue // the property is only for members of a group
+			continue // the property is only for a file or a run with a group
 		case property == "auto.offset.reset" && value != "earliest" && value != "latest":
 			return fmt.Errorf("--command-config %s: auto.offset.reset=%s is not supported; give --from", name, value)
 		}
 		if err := c.Set(flag, value); err != nil {
 			return fmt.Errorf("--command-config %s: %s=%s: %w", name, property, value, err)
-		}
-		if property == "group.id" {
-			fmt.Fprintf(c.App.ErrWriter, "kraftgo: consuming as a member of group %s, which %s names\n", escape.Name(value), name)
 		}
 	}
 	noteIgnoredProperties(c, properties)

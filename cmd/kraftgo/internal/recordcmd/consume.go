@@ -51,8 +51,8 @@ const consumeHelp = `Example:
 
 Ctrl-C ends the command with exit code 0. With --group, it first commits its offsets, and leaves the group.
 
-group.id in --command-config stands for --group, except in a search with --key, --value, --header, --where or --last.
-With enable.auto.commit=false in that file, the command commits nothing.
+Only --group joins a group, and group.id in --command-config does not. With enable.auto.commit=false in that file, the
+command commits nothing.
 
 With --share, the members of the group consume the topic as a queue, and each record goes to one of them. A record is accepted
 when it has been written to the output. What was fetched but not written is delivered again.
