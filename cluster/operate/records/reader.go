@@ -125,13 +125,37 @@ func (r *Reader) nextAsWritten() (*kgo.Record, error) {
 		}
 		out.Key, text = key[:len(key):len(key)], value
 	}
-	if r.Null == nil || !bytes.Equal(text, r.Null) {
-		out.Value = text
+	out.Value, err = r.rawValue(text)
+	if err != nil {
+		return nil, err
+	}
+	if out.Value != nil {
+		r.noteCR(line)
 	}
 	return out, nil
 }
 
-// nextLine returns the next line, without its line feed. It skips blank lines of JSON input. The
+// rawValue returns the value for the text of a raw line, which is nil for a tombstone. What an editor
+// adds unseen must not turn a tombstone into a live value.
+func (r *Reader) rawValue(text []byte) ([]byte, error) {
+	if r.Null == nil {
+		return text, nil
+	}
+	if bytes.Equal(text, r.Null) || bytes.Equal(bytes.TrimSuffix(text, carriageReturn), r.Null) {
+		return nil, nil
+	}
+	// Blanks may be meant, and a deletion cannot be taken back.
+	untilCR, rest, _ := bytes.Cut(text, carriageReturn)
+	switch {
+	case !bytes.Equal(bytes.TrimSpace(untilCR), r.Null):
+		return text, nil
+	case len(bytes.TrimSpace(rest)) > 0:
+		return nil, fmt.Errorf(`line %d has a CR after --null-value %q; if the lines end with CR alone, convert them with: tr '\r' '\n'`, r.line, r.Null)
+	}
+	return nil, fmt.Errorf("line %d: the value %q differs from --null-value %q only in blanks. Remove them to delete the key, or use --input json to send this value", r.line, text, r.Null)
+}
+
+// nextLine returns the next line, without its line feed. It skips lines that are no record. The
 // line is valid until the next call.
 func (r *Reader) nextLine() ([]byte, error) {
 	if r.Whole {
@@ -158,10 +182,10 @@ func (r *Reader) nextLine() ([]byte, error) {
 				return nil, err
 			}
 		}
-		if !r.JSON {
-			line = r.removeCR(line)
+		if r.CRLF {
+			line = bytes.TrimSuffix(line, carriageReturn)
 		}
-		if !r.skipsBlankLines() || len(bytes.TrimSpace(line)) > 0 {
+		if !r.isLeftOut(line) {
 			return line, nil
 		}
 	}
@@ -182,8 +206,15 @@ func (r *Reader) refuseLongLine(length int, err error) error {
 	return fmt.Errorf("line %d is longer than %d bytes (--max-line-bytes): %s", r.line, r.limit, next)
 }
 
-// skipsBlankLines reports whether lines are JSON, and an empty one does not stand for a tombstone.
-func (r *Reader) skipsBlankLines() bool {
+// isLeftOut reports whether a line is blank, and cannot be a record.
+func (r *Reader) isLeftOut(line []byte) bool {
+	if len(bytes.TrimSpace(line)) > 0 {
+		return false
+	}
+	if len(r.Separator) > 0 && !bytes.Contains(line, r.Separator) {
+		return true
+	}
+	// A blank line is no JSON, but an empty one may stand for a tombstone.
 	return r.JSON || r.Encoder != nil && r.Encoder.Value != nil && (r.Null == nil || len(r.Null) > 0)
 }
 
@@ -200,7 +231,10 @@ func (r *Reader) removeByteOrderMark(line []byte) ([]byte, error) {
 	return rest, nil
 }
 
-var byteOrderMark = []byte("\ufeff")
+var (
+	byteOrderMark  = []byte("\ufeff")
+	carriageReturn = []byte("\r")
+)
 
 // isUTF16 reports whether text begins with the byte-order mark of UTF-16 and an ASCII character.
 // The mark alone is not enough, since a record that is not text may begin with the same bytes.
@@ -208,16 +242,10 @@ func isUTF16(text []byte) bool {
 	return len(text) >= 4 && (text[0] == 0xff && text[1] == 0xfe && text[2] != 0 && text[3] == 0 || text[0] == 0xfe && text[1] == 0xff && text[2] == 0 && text[3] != 0)
 }
 
-// removeCR removes the CR at the end of a line if --crlf is set. Otherwise the CR is part of the
-// record, and removeCR prints a note for the first such line.
-func (r *Reader) removeCR(line []byte) []byte {
-	rest, found := bytes.CutSuffix(line, []byte("\r"))
-	switch {
-	case found && r.CRLF:
-		return rest
-	case found && !r.notedCR:
+// noteCR prints a note for the first raw line whose record ends with a CR.
+func (r *Reader) noteCR(line []byte) {
+	if !r.notedCR && !r.CRLF && !r.Whole && bytes.HasSuffix(line, carriageReturn) {
 		r.notedCR = true
 		r.Note(fmt.Sprintf("line %d ends with CR, as lines of Windows do, and the CR is part of the record; with --crlf it is not", r.line))
 	}
-	return line
 }

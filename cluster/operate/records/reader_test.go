@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -60,10 +61,8 @@ func TestJSONLinesRoundTrip(t *testing.T) {
 // A raw line is split at the first separator. A value that is equal to the text for null becomes
 // null.
 func TestRawLines(t *testing.T) {
-	r := NewReader(strings.NewReader("a:1\n:\nb:NULL\r\n\nlong"), 8)
-	// Without --crlf, a CR before the line feed is part of the value. So the text for null has a CR
-	// too.
-	r.Separator, r.Null, r.Headers = []byte(":"), []byte("NULL\r"), []kgo.RecordHeader{{Key: "h"}}
+	r := NewReader(strings.NewReader("a:1\n:\nb:NULL\r\nx\nlong"), 8)
+	r.Separator, r.Null, r.Headers = []byte(":"), []byte("NULL"), []kgo.RecordHeader{{Key: "h"}}
 	for i, want := range []struct{ key, value string }{{"a", "1"}, {"", ""}, {"b", "<nil>"}} {
 		got, err := r.Next()
 		if err != nil {
@@ -200,5 +199,34 @@ func TestAnUnknownFieldGetsAdvice(t *testing.T) {
 	const want = `unknown field "price"; put your own data into value or headers`
 	if err := explainRecordError([]byte(line), decoder.Decode(&struct{}{})); !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("got %q, want it to begin with %q", err, want)
+	}
+}
+
+func TestAFileOfTombstonesDeletesOrIsRefused(t *testing.T) {
+	for _, c := range []struct{ null, input, records, refusal string }{
+		{"-", "a:-\r\nb:-\r\n\r\n", "a deleted,b deleted,", ""},
+		{"", "a:\r\nb:v\n", "a deleted,b=v,", ""},
+		{"-", "a:-\n\n \nb:-1\n\n", "a deleted,b=-1,", ""},
+		{"-", "a:-\nb:- \n", "a deleted,", `line 2: the value "- " differs`},
+		{"-", "a:-\t\r\n", "", "only in blanks"},
+		{"-", "a: -\n", "", "only in blanks"},
+		{"-", "a:-\u00a0\n", "", "only in blanks"},
+		{"", "a: \n", "", "only in blanks"},
+		{"-", "a:-\rb:-\r", "", "CR alone"},
+	} {
+		r := NewReader(strings.NewReader(c.input), 100)
+		r.Separator, r.Null = []byte(":"), []byte(c.null)
+		got := ""
+		record, err := r.Next()
+		for ; err == nil; record, err = r.Next() {
+			if record.Value == nil {
+				got += string(record.Key) + " deleted,"
+			} else {
+				got += string(record.Key) + "=" + string(record.Value) + ","
+			}
+		}
+		if got != c.records || !strings.Contains(err.Error(), cmp.Or(c.refusal, "EOF")) {
+			t.Errorf("%q: got %q and the error %v, want %q and the refusal %q", c.input, got, err, c.records, c.refusal)
+		}
 	}
 }

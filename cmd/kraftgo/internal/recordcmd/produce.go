@@ -37,7 +37,10 @@ const produceHelp = `Example:
   kraftgo produce orders --input csv --key-column id --json-column amount < orders.csv
   echo '{"id": 7, "state": "paid"}' | kraftgo produce orders --encode
 
-Each line of the input is a record, without the line feed. With --input json, each line is an object with
+Each line of the input is a record, without the line feed. With --key-separator, empty lines are left out. A line with
+--null-value is a tombstone even if it ends with CR, and is refused if it has blanks around that text.
+
+With --input json, each line is an object with
 key, value (a string, null, or other JSON, which is sent as its text), keyBase64, valueBase64 (for bytes that
 are not text), headers ([{"key":"k","value":"v"}]), partition and timestamp (ms or RFC 3339). With --input csv, the
 first row names the columns, and each further row becomes a JSON object with these fields. Empty rows are left out. If
