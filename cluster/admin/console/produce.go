@@ -34,7 +34,7 @@ func recordBytes(r *kgo.Record) int {
 
 // partitionerField returns the field for --partitioner. The hint says what happens without a choice.
 func partitionerField(hint string) field {
-	f := field{Name: "partitioner", Label: "Partitioner", Choices: []choice{{"", "default"}}, Hint: hint + " Choose the hash of the topic's producers: " + records.PartitionerNames + "."}
+	f := field{Name: "partitioner", Label: "Partitioner", Choices: []choice{{"", "default"}}, Hint: hint + " 'kraftgo produce --help' says which clients use each hash."}
 	for _, name := range slices.Sorted(maps.Keys(records.Partitioners)) {
 		f.Choices = append(f.Choices, choice{name, name})
 	}

@@ -35,11 +35,15 @@ type candidate struct {
 }
 
 func newPlacementTally(partitions int) *placementTally {
-	t := &placementTally{partitions: partitions, bySet: make([]int64, 1<<len(records.Partitioners))}
+	t := &placementTally{partitions: partitions}
 	for _, name := range slices.Sorted(maps.Keys(records.Partitioners)) {
+		if name == "platformatic" && bits.OnesCount(uint(partitions)) == 1 {
+			continue // for a power of two, it is the same as murmur2
+		}
 		partitionOf, _ := records.ParsePartitioner(name) // the name is known
 		t.candidates = append(t.candidates, candidate{name, partitionOf, map[uint64]occurrence{}, math.MaxUint64})
 	}
+	t.bySet = make([]int64, 1<<len(t.candidates))
 	return t
 }
 

@@ -7,11 +7,11 @@ import (
 )
 
 // PartitionerHelp is the sentence about the values of [PartitionerFlag], for a command's description.
-const PartitionerHelp = "HASH is " + records.PartitionerNames + "."
+const PartitionerHelp = "'kraftgo produce --help' says which clients use each HASH."
 
 // PartitionerFlag returns --partitioner for a command that writes records.
 func PartitionerFlag() cli.Flag {
-	return &cli.StringFlag{Name: "partitioner", Usage: "choose the partition of each key by `HASH`: murmur2, crc32 or fnv1a"}
+	return &cli.StringFlag{Name: "partitioner", Usage: "choose the partition of each key by `HASH`: " + records.PartitionerNames}
 }
 
 // ReadPartitioner returns the value of [PartitionerFlag], or nil if it is not set.

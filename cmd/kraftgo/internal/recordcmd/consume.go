@@ -71,8 +71,8 @@ later in each partition. A message says if records with earlier times follow it.
 
 --key, --value and --header NAME=TEXT print only the records that match all of them. A key or header must be equal to
 the text, and a value must contain it. /EXPRESSION/ is a regular expression. With --partitioner, the command reads only the
-partition to which clients with this HASH send the key. HASH is
-` + records.PartitionerNames + `.
+partition to which clients with this HASH send the key.
+` + cmdline.PartitionerHelp + `
 
 --where prints only the records whose value is JSON with certain fields. A condition is PATH present, PATH absent, or
 PATH, one of = != < <= > >= contains, and a value. Join conditions with "and". A PATH is like data.items[0].price, and [*]
@@ -103,7 +103,7 @@ func ConsumeCommand() *cli.Command {
 			&cli.StringFlag{Name: "value", Usage: "only records whose value contains `TEXT`, or matches /EXPRESSION/"},
 			cmdline.RepeatedFlag("header", "only records with the header `NAME=TEXT` or NAME=/EXPRESSION/"),
 			cmdline.RepeatedFlag("where", "only records whose value has fields that meet `CONDITIONS`, such as 'status = FAILED'"),
-			&cli.StringFlag{Name: "partitioner", Usage: "read only the partition of --key, by `HASH`: murmur2, crc32 or fnv1a"},
+			&cli.StringFlag{Name: "partitioner", Usage: "read only the partition of --key, by `HASH`: " + records.PartitionerNames},
 			&cli.StringFlag{Name: "format", Value: "raw", Usage: "`FORMAT`: raw, json or a text with %k %v and more"},
 			&cli.StringFlag{Name: "registry", Usage: "decode records with the schemas of the schema registry at `URL`"},
 			&cli.BoolFlag{Name: "union-branches", Usage: "print a value of an Avro union with the name of its type, as Confluent's console consumer does"},

@@ -51,7 +51,9 @@ after --compression. 'kraftgo consume --format %v' writes the same bytes.
 
 A key chooses the partition by its murmur2 hash, unless --partition or a JSON line names one. If an application with another hash
 writes the same keys, give --partitioner HASH. Otherwise records are out of order, and tombstones do not delete their keys.
-` + cmdline.PartitionerHelp + `
+The values of HASH, and the clients that use them:
+
+` + records.PartitionerClients + `
 
 With --encode, each value is JSON as 'kraftgo consume --decode' prints it. It is sent as Avro, Protobuf or JSON with the id of
 its schema, as Confluent's serializers do it. The schema is the latest version of the subject TOPIC-value. --subject,
