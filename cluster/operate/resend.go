@@ -19,10 +19,20 @@ type Resend struct {
 	Target   string // a topic that exists
 	IsDryRun bool
 	// Partitioner chooses the partition of each key for which it returns true, also in the record's own
-	// topic. If it is nil, records keep their partition there, and murmur2 hashes keys in other topics.
+	// topic. If it is nil, records keep their partition there, and Placer hashes keys in other topics.
 	Partitioner func(key []byte, partitions int) (int32, bool)
+	// Placer knows the hash of the target's keys. If it is nil, that is murmur2.
+	Placer KeyPlacer
 	// OnLetter is called for each letter that is not a duplicate, before its record is sent. It may be nil.
 	OnLetter func(DeadLetter)
+}
+
+// KeyPlacer chooses the partitions of keys in one topic.
+type KeyPlacer interface {
+	// Check refuses a record whose partition is -1, if the right one is not known.
+	Check(*kgo.Record) error
+	// Partition returns false if the record of a key may go to any partition.
+	Partition(key []byte, partitions int) (int32, bool)
 }
 
 // ResendResult counts the letters of a [Resend].
@@ -48,6 +58,7 @@ func (c *Client) ResendDeadLetters(ctx context.Context, d DeadLetters, r Resend)
 	}
 	defer w.producer.Close()
 	w.chosen = r.Partitioner
+	w.placer = r.Placer
 	seen := map[[sha256.Size]byte]bool{}
 	var writeErr error
 	err = c.EachDeadRecord(ctx, d, []string{r.Target}, func(l DeadLetter) bool {
@@ -64,6 +75,7 @@ func (c *Client) ResendDeadLetters(ctx context.Context, d DeadLetters, r Resend)
 			result.Unsendable++
 		case r.IsDryRun:
 			result.Sent++
+			_, writeErr = w.newRecord(l)
 		default:
 			writeErr = w.add(ctx, l)
 		}
@@ -105,6 +117,7 @@ type letterWriter struct {
 	partitions int
 	byKey      kgo.TopicPartitioner
 	chosen     func(key []byte, partitions int) (int32, bool) // [Resend.Partitioner]
+	placer     KeyPlacer                                      // [Resend.Placer]
 	unflushed  []letterRecord
 	bytes      int // of unflushed
 	written    int
@@ -130,22 +143,40 @@ func (c *Client) newLetterWriter(ctx context.Context, topic string) (*letterWrit
 	return &letterWriter{producer: producer, limit: limit, topic: topic, partitions: len(detail.Partitions), byKey: kgo.StickyKeyPartitioner(nil).ForTopic(topic)}, err
 }
 
-// add takes the Record of a letter.
-func (w *letterWriter) add(ctx context.Context, l DeadLetter) error {
+// newRecord returns the record to write for a letter, with its partition.
+func (w *letterWriter) newRecord(l DeadLetter) (*kgo.Record, error) {
 	origin := l.Record
-	r := &kgo.Record{Topic: w.topic, Partition: origin.Partition, Key: origin.Key, Value: origin.Value, Headers: origin.Headers}
+	r := &kgo.Record{Topic: w.topic, Partition: -1, Key: origin.Key, Value: origin.Value, Headers: origin.Headers}
+	isHome := origin.Topic == w.topic && int(origin.Partition) < w.partitions
 	hashed, isHashed := int32(0), false
-	if w.chosen != nil {
+	switch {
+	case w.chosen != nil:
 		hashed, isHashed = w.chosen(r.Key, w.partitions)
+	case isHome || r.Key == nil:
+	case w.placer != nil:
+		if err := w.placer.Check(r); err != nil {
+			return nil, refuse("letter %s: %w", l.RecordPlace, err)
+		}
+		hashed, isHashed = w.placer.Partition(r.Key, w.partitions)
+	default:
+		hashed, isHashed = int32(w.byKey.Partition(r, w.partitions)), true
 	}
 	switch {
 	case isHashed:
 		r.Partition = hashed
-	case origin.Topic == w.topic && int(origin.Partition) < w.partitions:
-	case r.Key != nil && w.chosen == nil:
-		r.Partition = int32(w.byKey.Partition(r, w.partitions))
+	case isHome:
+		r.Partition = origin.Partition
 	default:
 		r.Partition = int32((w.written + len(w.unflushed)) % w.partitions)
+	}
+	return r, nil
+}
+
+// add takes the Record of a letter.
+func (w *letterWriter) add(ctx context.Context, l DeadLetter) error {
+	r, err := w.newRecord(l)
+	if err != nil {
+		return err
 	}
 	w.unflushed, w.bytes = append(w.unflushed, letterRecord{r, l.RecordPlace}), w.bytes+len(r.Key)+len(r.Value)
 	for _, h := range r.Headers {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 )
 
@@ -187,7 +188,7 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 		button: "Send again", next: deadLettersURL(group), topics: []string{target, letters.Topic},
 		Command: v.command("group resend", []string{group}, append(slices.Concat(flags, partitionerFlags), flag("to-topic", target), "--yes")...),
 	}
-	result, err := v.previewResend(ctx, c, letters, target)
+	result, err := v.previewResend(ctx, c, letters, target, partitioner)
 	if err != nil {
 		return nil, err
 	}
@@ -201,7 +202,7 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 	c.summary = counted(result.Sent, "record") + " will be written to " + target + ". The dead letters stay, and nothing marks them as sent: doing this again sends the same records again."
 	c.apply = func(ctx context.Context) error {
 		return v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
-			result, err := v.cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: target, Partitioner: partitioner})
+			result, err := v.cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: target, Partitioner: partitioner, Placer: v.newKeyPlacer(ctx, target, nil)})
 			if c.Done = "Sent " + counted(result.Sent, "record") + " to " + target + "."; result.Unsendable > 0 {
 				c.Done += " " + counted(result.Unsendable, "letter") + " could not be sent."
 			}
@@ -215,7 +216,7 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 }
 
 // previewResend sets the preview of a change, and notes about the letters that are not sendable.
-func (v *visit) previewResend(ctx context.Context, c *change, letters operate.DeadLetters, target string) (result operate.ResendResult, err error) {
+func (v *visit) previewResend(ctx context.Context, c *change, letters operate.DeadLetters, target string, partitioner records.Partitioner) (result operate.ResendResult, err error) {
 	const maxNotes = 10
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -234,7 +235,8 @@ func (v *visit) previewResend(ctx context.Context, c *change, letters operate.De
 		}
 	}
 	err = v.withLetters(ctx, letters, func(letters operate.DeadLetters) (err error) {
-		result, err = v.cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: target, IsDryRun: true, OnLetter: onLetter})
+		resend := operate.Resend{Target: target, IsDryRun: true, OnLetter: onLetter, Partitioner: partitioner, Placer: v.newKeyPlacer(ctx, target, &c.notes)}
+		result, err = v.cluster.ResendDeadLetters(ctx, letters, resend)
 		return err
 	})
 	if seen > maxResentLetters {

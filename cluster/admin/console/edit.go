@@ -32,7 +32,8 @@ func produceFields(ctx context.Context, v *visit) ([]field, error) {
 		value.Kind = "document"
 	}
 	if d.original != nil {
-		if partition.Value = itoa(d.original.Partition); d.original.Value == nil {
+		partition.Example = itoa(d.original.Partition) + ", unless the key changes"
+		if d.original.Value == nil {
 			null.Value = "1"
 		}
 	}
@@ -43,7 +44,7 @@ func produceFields(ctx context.Context, v *visit) ([]field, error) {
 	if len(d.others) > 0 {
 		list = append(list, field{Name: "keep", Label: "Keep " + counted(len(d.others), "further header") + " that this form cannot show", Kind: "checkbox", Value: "1"})
 	}
-	return append(list, partition, partitionerField("Without a partition, murmur2 hashes the key by default.")), nil
+	return append(list, partition, partitionerField("Without a partition, the key by default gets the hash of the keys in the topic.")), nil
 }
 
 func (p *draftPart) encodingField() field {
@@ -127,6 +128,8 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 	}
 	if partitions != nil {
 		r.Partition = partitions[0]
+	} else if d.original != nil && bytes.Equal(r.Key, d.original.Key) && !partitioner.Hashes(r.Key) {
+		r.Partition = d.original.Partition
 	}
 	if recordBytes(r) > maxRecordFormBytes { // the plan keeps the record
 		return nil, fmt.Errorf("the record would have more than 1 MiB, the console's own limit: about %s. Leave out its large headers, or use 'kraftgo produce %s --input whole', which sends its standard input as one record",
@@ -136,14 +139,16 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 	if err != nil {
 		return nil, err
 	}
+	partitioner, hashNotes, err := v.followKeys(ctx, r, partitioner)
+	if err != nil {
+		return nil, err
+	}
+	c.notes = append(c.notes, hashNotes...)
 	d.key.describe(c, v.asWritten(ctx, &d.key, key, r), &c.preview.Rows[0][0])
 	d.value.describe(c, v.asWritten(ctx, &d.value, value, r), &c.preview.Rows[0][1])
 	if d.original != nil {
 		c.notes = append(outcomeNotes(d.original.outcome), c.notes...)
 		c.summary += " The original stays at offset " + itoa(d.original.Offset) + "."
-		if !bytes.Equal(r.Key, d.original.Key) && r.Partition == d.original.Partition {
-			c.notes = append(c.notes, "The key has changed, but the partition is still that of the original. Clear the partition to choose it by the key.")
-		}
 	}
 	c.apply = func(ctx context.Context) error { return v.write(ctx, c, r, partitioner) }
 	return c, nil

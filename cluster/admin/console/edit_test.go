@@ -80,7 +80,7 @@ func TestEditedRecordsKeepWhatWasNotEdited(t *testing.T) {
 	u.wantWritten(u.edit(record("k", "\x00\x01\xff", binary), "keep", "1", ""), record("k", "\x00\x01\xff"))
 	u.wantWritten(u.edit(record("k", "\x00\x01\xff"), "value", "01 ff", "02"), record("k", "\x00\x02"))
 	u.wantText(u.edit(record("k", "one\r\ntwo"), "value", "one", "1"), http.StatusOK, "more than your edit may change")
-	u.wantText(u.edit(record("k", "v"), "key", "k", "other"), http.StatusOK, "Clear the partition")
+	u.wantText(u.edit(record("k", "v"), "key", "k", "other"), http.StatusOK, "by the key")
 	u.wantText(u.edit(&kgo.Record{Topic: "t", Key: []byte("k")}, "null", "1", "1"), http.StatusOK, "To confirm, type t")
 	u.wantText(u.edit(record("k", `{"a":1,"b":2}`), "value", ",", ""), http.StatusUnprocessableEntity, "value: it is not JSON: line 3")
 	u.wantText(u.edit(record("k", "\x00"), "value", "00", "0x"), http.StatusUnprocessableEntity, "value: it is not hex")

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
 	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
@@ -48,6 +49,29 @@ func readPartitioner(form url.Values) (_ records.Partitioner, flags []string, _ 
 		flags = []string{flag("partitioner", form.Get("partitioner"))}
 	}
 	return p, flags, err
+}
+
+// followKeys returns the partitioner for a record: the chosen one, or else that of the keys in its topic.
+// The notes are for the review.
+func (v *visit) followKeys(ctx context.Context, r *kgo.Record, chosen records.Partitioner) (_ records.Partitioner, notes []string, _ error) {
+	if chosen != nil || r.Key == nil || r.Partition != records.AnyPartition {
+		return chosen, nil, nil
+	}
+	placer := v.newKeyPlacer(ctx, r.Topic, &notes)
+	if err := placer.Check(r); err != nil {
+		return nil, nil, err
+	}
+	partitioner, err := records.ParsePartitioner(placer.Hash())
+	return partitioner, notes, err
+}
+
+// newKeyPlacer returns a placer that adds to notes, unless that is nil.
+func (v *visit) newKeyPlacer(ctx context.Context, topic string, notes *[]string) *analysis.KeyPlacer {
+	placer := &analysis.KeyPlacer{Ctx: ctx, Client: v.kafka, Topic: topic}
+	if notes != nil {
+		placer.Note = func(text string) { *notes = append(*notes, "The "+text+".") }
+	}
+	return placer
 }
 
 // writeChange returns the change for a record, without its function apply. The flags are for its command.
@@ -111,7 +135,7 @@ func (s *session) write(ctx context.Context, c *change, r *kgo.Record, partition
 	return s.cluster.ExplainRefusedWrite(ctx, r.Topic, operate.WrapError("write to "+r.Topic, limit.Explain("the record", r, err)))
 }
 
-const keepsPartitionHint = "By default, a record keeps its partition in its own topic, and murmur2 hashes its key in another one."
+const keepsPartitionHint = "By default, a record keeps its partition in its own topic, and in another one its key gets the hash of the keys there."
 
 func sendAgainFields(_ context.Context, v *visit) ([]field, error) {
 	return []field{
@@ -136,14 +160,20 @@ func planSendAgain(ctx context.Context, v *visit, form url.Values) (c *change, e
 			return use(&kgo.Record{Topic: target, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
 		})
 	}
+	var followed records.Partitioner
 	err = withCopy(ctx, func(r *kgo.Record) (err error) {
-		c, err = v.writeChange(ctx, r, flags)
+		if c, err = v.writeChange(ctx, r, flags); err != nil {
+			return err
+		}
+		var hashNotes []string
+		followed, hashNotes, err = v.followKeys(ctx, r, partitioner)
+		c.notes = append(c.notes, hashNotes...)
 		return err
 	})
 	if err == nil {
 		c.notes = append(notes, c.notes...)
 		c.apply = func(ctx context.Context) error {
-			return withCopy(ctx, func(r *kgo.Record) error { return v.write(ctx, c, r, partitioner) })
+			return withCopy(ctx, func(r *kgo.Record) error { return v.write(ctx, c, r, followed) })
 		}
 	}
 	return c, err

@@ -70,3 +70,33 @@ func TestATooLargeRecordIsRefusedWithItsSizeAndTheLimit(t *testing.T) {
 	u.wantText(u.do("/change/produce?topic=t", values("value", strings.Repeat("x", 1<<20))), http.StatusRequestEntityTooLarge,
 		"has 1025 KiB", "the console's own limit", "kraftgo produce t --input whole")
 }
+
+func TestFormsThatWriteFollowTheHashOfTheTopic(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 12, 1)
+	w.createTopic("other", 1, 1)
+	w.createTopic("dlq.t", 1, 1, "errors.deadletterqueue.group.enable=true")
+	w.produce(&kgo.Record{Topic: "other", Key: []byte("hello"), Value: []byte("v")})
+	w.produce(&kgo.Record{Topic: "t", Partition: 10, Key: []byte("hello"), Value: []byte("v")})
+	w.produce(&kgo.Record{Topic: "t", Partition: 3, Key: []byte("a"), Value: []byte("v")})
+	write := func(link, confirm, done string, form ...string) {
+		t.Helper()
+		review := u.wantText(u.do(link, values(form...)), http.StatusOK, "hashed with crc32")
+		u.wantText(u.do("/apply", applyForm(review, confirm)), http.StatusOK, done)
+	}
+	write("/change/produce?topic=t", "t", "to partition 10,", "key", "hello", "null", "1")
+	write("/change/send-again?topic=other&partition=0&offset=0", "", "to partition 10,", "target", "t")
+
+	w.check(w.cluster.ChangeSettings(w.ctx, operate.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: "g"}, []operate.SettingChange{{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.t")}}))
+	letter := &kgo.Record{Topic: "dlq.t", Key: []byte("hello"), Value: []byte("resent")}
+	for name, value := range map[string]string{"topic": "other", "partition": "0", "offset": "0", "group": "g"} {
+		letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: "__dlq.errors." + name, Value: []byte(value)})
+	}
+	w.produce(letter)
+	write("/change/resend?group=g", "", "Sent 1 record", "target", "t")
+	u.see("/topics/t/record?partition=10&offset=3", "resent")
+
+	w.produce(&kgo.Record{Topic: "t", Partition: 0, Key: []byte("hello"), Value: []byte("astray")})
+	u.wantText(u.do("/change/produce?topic=t", values("key", "hello", "null", "1")), http.StatusUnprocessableEntity, "no known hash")
+}

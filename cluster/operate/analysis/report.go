@@ -4,6 +4,8 @@
 // It reads as a read_committed consumer does. Its memory does not grow with the number of records or
 // keys, so figures about keys become estimates when there are many: see [Count].
 //
+// [KeyPlacer] and [DoubtSearch] judge by a small sample instead, for commands that write or search keys.
+//
 // # What if
 //
 //   - a leader changes: the analysis continues at the new leader, from the same offset;

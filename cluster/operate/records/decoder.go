@@ -17,16 +17,11 @@ type Decoder struct {
 	note     func(text string)
 	noted    map[schemas.Reason]bool
 	warnings []*schemas.Error // about the key or value that is being decoded
-	// usesPartitioner says that --partitioner is set, so that the run reads only the partition of
-	// --key. The run computes this partition from the text of --key, but clients compute it from the
-	// bytes of the encoded key. If keys have a schema, the run may thus read the wrong partition, and
-	// decode prints a note about this.
-	usesPartitioner bool
 }
 
 // NewDecoder returns a decoder for a schema registry. It calls note with each note for the user.
-func NewDecoder(o schemas.Options, usesPartitioner bool, note func(text string)) (d *Decoder, err error) {
-	d = &Decoder{note: note, noted: map[schemas.Reason]bool{}, usesPartitioner: usesPartitioner}
+func NewDecoder(o schemas.Options, note func(text string)) (d *Decoder, err error) {
+	d = &Decoder{note: note, noted: map[schemas.Reason]bool{}}
 	o.Warn = func(warning *schemas.Error) { d.warnings = append(d.warnings, warning) }
 	d.decoder, err = schemas.NewDecoder(o)
 	return d, err
@@ -58,9 +53,6 @@ func (s *Decoder) Decode(ctx context.Context, r *kgo.Record) bool {
 		switch {
 		case err == nil:
 			*part.bytes = text
-			if part.name == "key" && s.usesPartitioner {
-				s.noteOnce("key", "keys have a schema, so the partition that --partitioner computes from the text of --key may be the wrong one; leave out --partitioner to find all records with the key")
-			}
 		case !errors.As(err, &reason):
 			return false
 		case part.name == "key" && reason.Reason == schemas.NoSchemaID: // most programs write plain keys

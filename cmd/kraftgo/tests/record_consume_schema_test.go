@@ -99,9 +99,10 @@ func TestConsumeWithSchemas(t *testing.T) {
 	if got := sh.Must(t, "", "consume", "t", "--last", "1", "--value", "late", "--registry", registry.URL); got != "{\"id\":6,\"state\":\"late\"}\n" {
 		t.Errorf("--last printed %q, want the last record with the text", got)
 	}
-	if _, stderr, _ := sh.Run("", append(all, "--key", `"k1"`, "--partitioner", "murmur2")...); !strings.Contains(stderr, "leave out --partitioner to find all records") {
-		t.Errorf("got %q, want a note that --partitioner may compute the wrong partition, since keys have a schema", stderr)
-	}
+	// The text "k1" has another partition than its bytes.
+	sh.Must(t, "", "topic", "create", "wide", "--partitions", "12")
+	sh.Must(t, sh.Must(t, "", "consume", "t", "--from", "start", "--count", "1", "--format", "%k=found\n"), "produce", "wide", "--key-separator", "=")
+	sh.Ends(t, 0, "", `consume wide --until end --key "k1" --partitioner murmur2 --registry `+registry.URL, "found", "the keys have a schema")
 	sh.Fails(t, 1, "--registry is empty", "consume", "t", "--registry", "")
 	sh.Fails(t, 1, "schema registry: the URL of a schema registry is http://HOST:PORT", "consume", "t", "--registry", "localhost:8081")
 }

@@ -53,18 +53,19 @@ func TestResendHashesKeysWithTheChosenPartitioner(t *testing.T) {
 	wantPartitions(t, sh, q.Named("TOPIC-wide"), "other=10 other=9 own=0 own=10")
 }
 
-func TestTheNoteAboutAnApplicationsPartitionerNamesTheFlag(t *testing.T) {
+func TestThePartitionerOfAnApplicationIsFollowedOrNamed(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
-	sh.Must(t, "", "topic", "create", "t")
+	sh.Must(t, "", "topic", "create", "t", "--partitions", "12")
+	sh.Must(t, "a", "produce", "t", "--key", "hello", "--command-config", commandtest.WriteFile(t, "partitioner=consistent_random"))
+	wantPartitions(t, sh, "t", "a=10")
 	for _, c := range []struct{ flags, property, note string }{
-		{"", "partitioner=consistent_random", "--partitioner crc32 hashes them"},
-		{"", "partitioner=fnv1a", "--partitioner fnv1a hashes them"},
-		{"", "partitioner=random", "--partitioner chooses another hash"},
+		{"", "partitioner=fnv1a", ""},
+		{"", "partitioner=random", "--partition names a partition"},
 		{"", "partitioner.ignore.keys=false", ""},
 		{"--partitioner crc32", "partitioner=consistent_random", ""},
-		{"--partitioner crc32", "partitioner=murmur2_random", "--partitioner murmur2 hashes them"},
+		{"--partitioner crc32", "partitioner=murmur2_random", "--partitioner decides"},
 	} {
 		_, notes, code := sh.Run("", append(strings.Fields("produce t "+c.flags), "--command-config", commandtest.WriteFile(t, c.property))...)
 		if code != 0 || !strings.Contains(notes, c.note) || strings.Contains(notes, "has no effect") != (c.note != "") {

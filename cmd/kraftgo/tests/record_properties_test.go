@@ -53,7 +53,7 @@ func TestIgnoredPropertiesThatChangeTheResultAreNamed(t *testing.T) {
 	}{
 		{"produce t", "transactional.id=x", true},
 		{"produce t", "partitioner.class=my.Own", true},
-		{"produce t", "partitioner=consistent_random", true},
+		{"produce t", "partitioner=consistent_random", false},
 		{"produce t", "partitioner=murmur2_random", false},
 		{"produce t --acks 1", "enable.idempotence=true", true},
 		{"produce t", "enable.idempotence=true", false},

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -43,8 +44,8 @@ const resendHelp = `Example:
 Records keep their key, value and own headers, and get a new timestamp. In the topic from which they came they keep their
 partition. Every group that reads the topic gets them, and a warning names the others.
 
-In another topic, a key chooses the partition by its murmur2 hash. With --partitioner HASH it does so by that hash, in every topic.
-` + cmdline.PartitionerHelp + `
+In another topic, a key chooses the partition by the hash of the keys there, as in 'kraftgo produce'. With --partitioner HASH it
+does so by that hash, in every topic. ` + cmdline.PartitionerHelp + `
 
 If a dead letter has no copy of its record, the record is read from the origin. If the origin does not have it any more, the letter is
 named, the others are sent, and the exit code is 2.
@@ -226,11 +227,14 @@ func groupResend(c *cli.Context) error {
 		for _, warning := range report.Warnings {
 			output.PrintNote(c, "warning: %s", warning)
 		}
-		report.ResendResult, err = s.Cluster.ResendDeadLetters(c.Context, letters, operate.Resend{Target: report.Topic, IsDryRun: report.DryRun, Partitioner: partitioner, OnLetter: func(l operate.DeadLetter) {
+		resend := operate.Resend{Target: report.Topic, IsDryRun: report.DryRun, Partitioner: partitioner}
+		resend.Placer = &analysis.KeyPlacer{Ctx: c.Context, Client: s.Client, Topic: report.Topic, Note: func(text string) { output.PrintNote(c, "note: %s", text) }}
+		resend.OnLetter = func(l operate.DeadLetter) {
 			if noteUnsendable(c, l); l.Unsendable != "" {
 				report.UnsendableLetters = append(report.UnsendableLetters, l)
 			}
-		}})
+		}
+		report.ResendResult, err = s.Cluster.ResendDeadLetters(c.Context, letters, resend)
 		if err != nil {
 			if !report.DryRun && report.Sent > 0 {
 				output.PrintNote(c, "at least %s reached %s, and a second run sends them again", plural.Count(report.Sent, "record"), report.Topic)

@@ -79,18 +79,26 @@ func noteIgnoredProperties(c *cli.Context, properties map[string]string) {
 	note("transaction.timeout.ms", isTransactional && !c.IsSet("transaction-timeout"), "--transaction-timeout decides")
 	hasWeakAcks := c.String("acks") == "0" || c.String("acks") == "1"
 	note("enable.idempotence", hasWeakAcks && isTrue(properties["enable.idempotence"]), "without acks=all, a retry may write a record twice")
-	if !c.IsSet("partition") {
-		used := cmp.Or(strings.ToLower(c.String("partitioner")), records.DefaultPartitioner)
-		for _, property := range []string{"partitioner.class", "partitioner", "partitioner.ignore.keys"} {
-			wanted := hashOfProperty(property, properties[property])
-			next := "--partitioner chooses another hash, and --partition a partition"
-			if wanted != "" {
-				next = "--partitioner " + wanted + " hashes them as the application does"
-			}
-			isOff := property == "partitioner.ignore.keys" && !isTrue(properties[property])
-			note(property, wanted != used && !isOff, "keys are hashed with "+used+", and may go to other partitions than the application's; "+next)
-		}
+	if c.IsSet("partition") {
+		return
 	}
+	chosen := strings.ToLower(c.String("partitioner"))
+	for _, property := range partitionerProperties {
+		hash := hashOfProperty(property, properties[property])
+		isOff := property == "partitioner.ignore.keys" && !isTrue(properties[property])
+		note(property, hash == "" && !isOff, "keys are hashed, and may go to other partitions than the application's; --partition names a partition")
+		note(property, hash != "" && chosen != "" && hash != chosen, "--partitioner decides")
+	}
+}
+
+var partitionerProperties = []string{"partitioner.class", "partitioner", "partitioner.ignore.keys"}
+
+// Hash returns the value of --partitioner that hashes keys as client properties say, or "" if they name none.
+func Hash(properties map[string]string) (hash string) {
+	for _, property := range partitionerProperties {
+		hash = cmp.Or(hash, hashOfProperty(property, properties[property]))
+	}
+	return hash
 }
 
 // hashOfProperty returns the value of --partitioner that hashes keys as a client with a property does,

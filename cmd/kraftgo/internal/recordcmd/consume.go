@@ -71,7 +71,7 @@ later in each partition. A message says if records with earlier times follow it.
 
 --key, --value and --header NAME=TEXT print only the records that match all of them. A key or header must be equal to
 the text, and a value must contain it. /EXPRESSION/ is a regular expression. With --partitioner, the command reads only the
-partition to which clients with this HASH send the key.
+partition to which clients with this HASH send the key, unless a sample of the topic contradicts it.
 ` + cmdline.PartitionerHelp + `
 
 --where prints only the records whose value is JSON with certain fields. A condition is PATH present, PATH absent, or
@@ -216,7 +216,7 @@ func (r *consumeRun) do(c *cli.Context) error {
 	if err := r.checkGroupProtocol(s); err != nil {
 		return err
 	}
-	err = r.prepare(s)
+	err = r.prepare(c, s)
 	if len(r.leaderless) > 0 {
 		fmt.Fprintf(c.App.ErrWriter, "kraftgo: records are missing, since these partitions have no leader: %s. They can be read again when a broker with a replica is back\n", operate.FormatNames(r.leaderless))
 	}
@@ -352,7 +352,7 @@ func (r *consumeRun) readEndFlags(c *cli.Context, now time.Time) error {
 
 // prepare checks that the topics and partitions exist, and sets r.readable and r.leaderless. With
 // --until or --last it also sets r.ends.
-func (r *consumeRun) prepare(s *connection.Session) error {
+func (r *consumeRun) prepare(c *cli.Context, s *connection.Session) error {
 	details, err := r.lookUpLeaders(s)
 	if err != nil {
 		return err
@@ -360,7 +360,7 @@ func (r *consumeRun) prepare(s *connection.Session) error {
 	r.readable = kadm.TopicsSet{}
 	for _, detail := range details {
 		if r.keyToFind != nil {
-			r.partitions = []int32{records.Partitioners[r.partitioner](r.keyToFind, len(detail.Partitions))}
+			r.narrowToKey(c, s, detail)
 		}
 		for _, p := range r.partitions {
 			if _, ok := detail.Partitions[p]; !ok {

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
@@ -98,6 +101,15 @@ func readKeyToFind(c *cli.Context, f records.Filter, topics int) ([]byte, error)
 		return nil, errors.New("--partitioner needs exactly one topic, and cannot be used together with --regex, --partition or --group")
 	}
 	return key, nil
+}
+
+// narrowToKey limits the run to the partition of r.keyToFind, unless the key may be in another one.
+func (r *consumeRun) narrowToKey(c *cli.Context, s *connection.Session, topic kadm.TopicDetail) {
+	if doubt := analysis.DoubtSearch(s.Ctx, s.Client, topic.Topic, r.partitioner, r.schemas != nil); doubt != "" {
+		output.PrintNote(c, "note: all partitions are searched, since %s", doubt)
+		return
+	}
+	r.partitions = []int32{records.Partitioners[r.partitioner](r.keyToFind, len(topic.Partitions))}
 }
 
 // searchProgress prints every few seconds how far a search is.

@@ -71,7 +71,7 @@ func newRecordDecoder(c *cli.Context, options schemas.Options) (*records.Decoder
 	options.UnionBranches = c.Bool("union-branches")
 	options.Exact = c.Bool("exact")
 	note := func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", escape.Line(text)) }
-	return records.NewDecoder(options, c.String("partitioner") != "", note)
+	return records.NewDecoder(options, note)
 }
 
 // withDecodeHint returns a format that also names --decode, at the first record that seems to need it.

@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
 	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -32,12 +33,12 @@ const copyHelp = `Example:
   kraftgo topic copy orders failed --value '/"status": *"failed"/'
   kraftgo topic copy orders orders --to-server backup:9092 --follow --group orders-to-backup
 
-Records keep their key, value, headers and timestamp. If both topics have the same number of partitions, records also keep
-their partition. Otherwise the key chooses it, as in Java's clients. If TARGET does not exist, it is created with the
-partitions and the settings of SOURCE.
+Records keep their key, value, headers and timestamp. If TARGET does not exist, it is created with the partitions and the
+settings of SOURCE.
 
-With --partitioner HASH, a key always chooses the partition, even if both topics have the same number.
-` + cmdline.PartitionerHelp + `
+If both topics have the same number of partitions, records keep their partition, unless the keys in TARGET have another hash.
+Otherwise the key chooses it, by the hash of the keys in TARGET, or else in SOURCE. With --partitioner HASH, a key always
+chooses the partition by that hash. ` + cmdline.PartitionerHelp + `
 
 The copy ends at the end of SOURCE as it is now; with --follow it continues. With --group, the next run with the same
 group resumes where this one ended. After a failure, the next run may copy some records again.
@@ -119,6 +120,8 @@ type copySink struct {
 	topic          string
 	keepsPartition bool
 	partitioner    records.Partitioner // if it hashes a key, that wins over keepsPartition
+	placer         *analysis.KeyPlacer // the partitioner, if it follows the keys of the target; otherwise nil
+	hasRefused     bool                // the placer has refused a record, and no later one may overtake it
 	// mustAwait says that flush waits until all records are acknowledged, because their offsets are
 	// committed next.
 	mustAwait bool
@@ -158,7 +161,8 @@ func newCopySink(ctx context.Context, c *cli.Context, from *connection.Session, 
 		return nil, fmt.Errorf("%s would be copied to itself: --to-server is in the cluster of SOURCE; name another topic, or another cluster", topic)
 	}
 	count := len(detail.Partitions)
-	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+	isNew := errors.Is(err, kerr.UnknownTopicOrPartition)
+	if isNew {
 		count = len(described[0].Partitions)
 		like, lookupErr := from.Cluster.Topic(from.Ctx, source)
 		if lookupErr != nil {
@@ -174,8 +178,15 @@ func newCopySink(ctx context.Context, c *cli.Context, from *connection.Session, 
 	}
 	out := &copySink{topic: topic, keepsPartition: count == len(described[0].Partitions), partitioner: partitioner}
 	out.limit = producing.FindLimit(to.Ctx, to.Client, topic)
+	// The placer needs the client, so the client gets it indirectly.
+	byKey := records.Partitioner(func(key []byte, partitions int) (int32, bool) {
+		if out.partitioner == nil {
+			return records.AnyPartition, false
+		}
+		return out.partitioner(key, partitions)
+	})
 	options := []kgo.Opt{
-		kgo.RecordPartitioner(partitioner), kgo.UnknownTopicRetries(unknownTopicRetries),
+		kgo.RecordPartitioner(byKey), kgo.UnknownTopicRetries(unknownTopicRetries),
 		kgo.ProducerBatchCompression(kgo.Lz4Compression(), kgo.NoCompression()), kgo.WithHooks(&outageReporter{c: c}),
 		out.limit.Option(),
 	}
@@ -187,7 +198,14 @@ func newCopySink(ctx context.Context, c *cli.Context, from *connection.Session, 
 	})
 	out.mu.stallTimer.Stop()
 	out.client, err = kgo.NewClient(append(target.Options, options...)...)
-	return out, err
+	if err != nil || isNew || partitioner != nil {
+		return out, err
+	}
+	out.placer = placeInTarget(ctx, c, from.Client, out.client, source, topic, out.keepsPartition)
+	if out.placer != nil {
+		out.partitioner = out.placer.Partition
+	}
+	return out, nil
 }
 
 func (s *copySink) close() {
@@ -248,6 +266,13 @@ func (s *copySink) add(r *kgo.Record) {
 		record.Partition = r.Partition
 	}
 	partition, offset := r.Partition, r.Offset
+	if err := s.placer.Check(record); err != nil {
+		s.hasRefused = true
+		s.fail(exit.Refuse("copy to %s: offset %d in partition %d of the source: %w", s.topic, offset, partition, err))
+	}
+	if s.hasRefused {
+		return
+	}
 	s.countUnderWay(1)
 	// This call may wait until the client has room for the record. It does not end when the user
 	// interrupts the run: a record that was read is also copied.

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
 	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -30,7 +31,7 @@ const produceHelp = `Example:
 
   kraftgo produce orders < events.jsonl
   echo 'k1:hello' | kraftgo produce orders --key-separator :
-  echo 'k1:-' | kraftgo produce customers --key-separator : --null-value - --partitioner crc32
+  echo 'k1:-' | kraftgo produce customers --key-separator : --null-value -
   kraftgo produce images --input whole --key logo --file logo.png
   kraftgo produce logs --file app.log --progress-file app.progress
   kraftgo consume orders --from start --until end --format json | kraftgo produce copy --input json
@@ -49,9 +50,9 @@ the names have blanks after all separators, blanks around fields are left out to
 With --input whole, all of the input is the value of one record, byte for byte. It must fit into the topic's max.message.bytes,
 after --compression. 'kraftgo consume --format %v' writes the same bytes.
 
-A key chooses the partition by its murmur2 hash, unless --partition or a JSON line names one. If an application with another hash
-writes the same keys, give --partitioner HASH. Otherwise records are out of order, and tombstones do not delete their keys.
-The values of HASH, and the clients that use them:
+A key chooses the partition by its hash, unless --partition or a JSON line names one. The command samples the topic, and follows
+the hash of the keys there. If they fit no known hash, it refuses tombstones. It takes murmur2 if the topic has no keys, or may
+not be read. --partitioner HASH overrides all that. The values of HASH, and the clients that use them:
 
 ` + records.PartitionerClients + `
 
@@ -118,10 +119,11 @@ type produceRun struct {
 	reader   *input
 	client   *kgo.Client
 	limit    *producing.Limit
-	progress *progressFile // nil: none
-	skip     int64         // records at the start of the input that were acknowledged before this run
-	rate     float64       // records a second; 0: no limit
-	timeout  time.Duration // how long to wait for the next acknowledgement
+	placer   *analysis.KeyPlacer // nil: the flags choose the hash or the partition
+	progress *progressFile       // nil: none
+	skip     int64               // records at the start of the input that were acknowledged before this run
+	rate     float64             // records a second; 0: no limit
+	timeout  time.Duration       // how long to wait for the next acknowledgement
 	acks     string
 	started  time.Time
 	// transaction has all records of the run. If it is nil, there is no transaction, and each
@@ -241,7 +243,19 @@ func (p *produceRun) connect(c *cli.Context, options []kgo.Opt) error {
 	if p.reader.Encoder, err = newRecordEncoder(c, s, topic); err != nil {
 		return err
 	}
+	partitioner := p.reader.Partitioner
+	if partitioner == nil && partition == records.AnyPartition && p.reader.mayHaveKeys {
+		p.placer = &analysis.KeyPlacer{Ctx: c.Context, Topic: topic, Preferred: props.Hash(s.Properties), Note: p.reader.Note}
+		partitioner = p.placer.Partition
+	}
+	// For records without keys, the library's own partitioner also avoids slow brokers.
+	if partitioner != nil || partition != records.AnyPartition {
+		options = append(options, kgo.RecordPartitioner(partitioner))
+	}
 	p.client, err = kgo.NewClient(append(s.Options, options...)...)
+	if p.placer != nil {
+		p.placer.Client = p.client
+	}
 	return err
 }
 
@@ -395,6 +409,9 @@ func (p *produceRun) sendRecords(ctx context.Context) error {
 		}
 		if err != nil {
 			return fmt.Errorf("read the input: %w", err)
+		}
+		if err := p.placer.Check(record); err != nil {
+			return exit.Refuse("line %d: %w", p.reader.Line(), err)
 		}
 		if !p.send(ctx, record, number) {
 			return nil

@@ -55,7 +55,8 @@ func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 	if syntax == "json" || syntax != "csv" && isEncoded {
 		text = records.NewTextReader(in)
 	}
-	r = &input{records.NewReader(text, limit), isFile(in)}
+	r = &input{Reader: records.NewReader(text, limit), isFile: isFile(in)}
+	r.mayHaveKeys = syntax == "json" || slices.ContainsFunc([]string{"key", "key-separator", "key-column"}, c.IsSet)
 	r.Note = func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", text) }
 	r.Whole = syntax == "whole"
 	r.CRLF = c.Bool("crlf") || isEncoded
@@ -100,7 +101,8 @@ func (p pipeReader) Read(b []byte) (int, error) {
 // input is the input of 'kraftgo produce'.
 type input struct {
 	*records.Reader
-	isFile bool // the input is a regular file, and not a pipe or a terminal
+	isFile      bool // the input is a regular file, and not a pipe or a terminal
+	mayHaveKeys bool
 }
 
 // nameRecord returns the words for the record in a line.
@@ -177,9 +179,6 @@ func produceOptions(c *cli.Context, reader *input) ([]kgo.Opt, error) {
 		return nil, errors.New("--partition and --partitioner: give only one of them")
 	}
 	reader.Partitioner = partitioner
-	if partitioner != nil || reader.JSON || reader.Partition != records.AnyPartition {
-		out = append(out, kgo.RecordPartitioner(partitioner))
-	}
 	return out, nil
 }
 
