@@ -26,12 +26,15 @@ func TestAnOffsetBeyondTheEndMeansTheEnd(t *testing.T) {
 		sh := startWithOffsets2To4(t)
 		r := sh.Start(t, append(args, "--from", "offset:500", "--count", "1")...)
 		r.WaitForStderr(t, "reading begins at the end of t-0 (5 instead of 500)")
+		printed := r.ReadInBackground()
 		wait.Until(t, "the command has read a record", func() bool {
 			sh.Must(t, "new\n", "produce", "t")
 			return strings.Contains(r.Errs.String(), "1 record")
 		})
 		if args[0] == "consume" {
-			r.Expect(t, "new\n")
+			if line := <-printed; line != "new\n" {
+				t.Errorf("%s printed %q, want a new record", args, line)
+			}
 		} else if got := sh.Must(t, "", "consume", "u", "--until", "end"); got != "new\n" {
 			t.Errorf("%s: the copy has %q, want only a new record", args, got)
 		}

@@ -217,9 +217,9 @@ func TestConsumeInterruptedAtASlowRegistry(t *testing.T) {
 	}))
 	defer registry.Close()
 	consumer := sh.Start(t, "consume", "t", "--group", "g", "--registry", registry.URL)
+	consumer.Expect(t, "{\"n\":1}\n")
 	<-asked
 	consumer.Signal(t, os.Interrupt)
-	consumer.Expect(t, "{\"n\":1}\n")
 	consumer.WaitForExit(t, 0)
 	if got := sh.Must(t, "", "consume", "t", "--group", "g", "--until", "end", "--format", `%o\n`); got != "1\n" {
 		t.Errorf("the group goes on with offset %q, want 1", got)

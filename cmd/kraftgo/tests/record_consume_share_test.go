@@ -156,10 +156,13 @@ func TestShareConsumerRefusesWhatCannotWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer producer.Close()
+	printed := r.ReadInBackground()
 	wait.Until(t, "the run has printed a record", func() bool {
 		return producer.ProduceSync(t.Context(), &kgo.Record{Topic: q.Topic, Value: []byte("new")}).FirstErr() == nil && strings.Contains(r.Errs.String(), "1 record\n")
 	})
-	r.Expect(t, "new\n")
+	if line := <-printed; line != "new\n" {
+		t.Errorf("the run printed %q, want the new record", line)
+	}
 	r.WaitForExit(t, 0)
 }
 

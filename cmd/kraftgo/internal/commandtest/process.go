@@ -54,6 +54,16 @@ func (r *RunningCommand) Expect(t *testing.T, want string) {
 	}
 }
 
+// ReadInBackground reads the next line of the command's output while the test goes on. The line is "" if none comes.
+func (r *RunningCommand) ReadInBackground() <-chan string {
+	lines := make(chan string, 1)
+	go func() {
+		line, _ := r.ReadLine(ProcessLimit)
+		lines <- line
+	}()
+	return lines
+}
+
 // Send writes to the command's input.
 func (r *RunningCommand) Send(t *testing.T, text string) {
 	t.Helper()

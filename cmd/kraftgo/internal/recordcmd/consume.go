@@ -54,8 +54,10 @@ Ctrl-C ends the command with exit code 0. With --group, it first commits its off
 Only --group joins a group, and group.id in --command-config does not. With enable.auto.commit=false in that file, the
 command commits nothing.
 
-With --share, the members of the group consume the topic as a queue, and each record goes to one of them. A record is accepted
-when it has been written to the output. What was fetched but not written is delivered again.
+With --share, the members of the group consume the topic as a queue, and each record goes to one of them.
+
+A record is committed or accepted when it has been written to the output. If that is a pipe, the next program must have read
+it. All other records are delivered again. --share puts one record at a time into a pipe, and --group more if they are read quickly.
 
 PLACE is start, end, offset:N, or a time: 2026-12-20, 2026-12-20T10:00:00Z, milliseconds since 1970, or -10m for ten
 minutes ago and -2d for two days ago. A time without a zone is local time.
@@ -136,6 +138,8 @@ type consumeRun struct {
 	sink          recordSink
 	openSink      func(context.Context, *connection.Session) (recordSink, error) // opens sink when it is certain that the run can begin
 
+	piped *pipedOutput // nil unless the run commits or accepts records, and writes to a pipe
+
 	commits           bool // offsets to the group
 	insistsOnProtocol bool // groupProtocol is from the flag; with a property, the client may fall back to classic
 
@@ -190,8 +194,17 @@ func consume(c *cli.Context) error {
 	if !slices.ContainsFunc([]string{"decode", "registry", "where"}, c.IsSet) { // --where has its own note
 		format = withDecodeHint(c, format)
 	}
+	out := c.App.Writer
+	if run.commits || c.IsSet("share") {
+		defer catchBrokenPipes()()
+		run.piped = newPipedOutput(c)
+	}
+	if run.piped != nil {
+		out = run.piped
+		format = run.piped.measuring(format)
+	}
 	run.openSink = func(context.Context, *connection.Session) (recordSink, error) {
-		return newTextSink(c.App.Writer, format), nil
+		return newTextSink(out, format), nil
 	}
 	if group := c.String("share"); group != "" {
 		return (&shareRun{consumeRun: run, c: c, shareGroup: group}).do()
@@ -479,12 +492,10 @@ func (r *consumeRun) pollUntilEnd(ctx context.Context, stop func(), c *cli.Conte
 		if !r.filter.IsEmpty() {
 			r.progress.note(c, fetches.NumRecords(), r.printed)
 		}
-		if err := r.sink.flush(); err != nil {
-			return err
+		if err := r.deliver(ctx, client, committable); err != nil {
+			return err // the client commits what is marked when it leaves the group
 		}
-		if r.commits {
-			client.MarkCommitRecords(committable...)
-		}
+		done = done || ctx.Err() != nil
 		if !done && r.ends != nil && fetches.NumRecords() == 0 {
 			if done, err = r.ends.handleEmptyPoll(c, r); err != nil {
 				return err
@@ -502,6 +513,20 @@ func (r *consumeRun) pollUntilEnd(ctx context.Context, stop func(), c *cli.Conte
 	return operate.WrapError("commit the offsets of group "+r.group, client.CommitMarkedOffsets(commitCtx))
 }
 
+// deliver flushes the sink, and marks for the commit those records of a poll that have reached their reader.
+func (r *consumeRun) deliver(ctx context.Context, client *kgo.Client, polled []*kgo.Record) error {
+	err := r.sink.flush()
+	if r.piped != nil {
+		polled, err = r.piped.awaitPolled(ctx, polled, err)
+	} else if err != nil {
+		return err
+	}
+	if r.commits {
+		client.MarkCommitRecords(polled...)
+	}
+	return err
+}
+
 // nextFetches waits for records. With --until it waits no longer than pollTimeout.
 func (r *consumeRun) nextFetches(ctx context.Context, client *kgo.Client) kgo.Fetches {
 	if r.ends != nil {
@@ -512,6 +537,9 @@ func (r *consumeRun) nextFetches(ctx context.Context, client *kgo.Client) kgo.Fe
 	most := 0
 	if r.limit > 0 {
 		most = r.limit - r.printed
+	}
+	if r.piped != nil && (most == 0 || most > r.piped.offer) {
+		most = r.piped.offer
 	}
 	return client.PollRecords(ctx, most)
 }
@@ -560,11 +588,14 @@ func (r *consumeRun) pass(ctx context.Context, fetches kgo.Fetches) (committable
 			return committable, true
 		}
 		committable = append(committable, record)
-		if isControl || !r.matches(record) {
-			continue
+		if !isControl && r.matches(record) {
+			r.sink.add(record)
+			r.printed++
 		}
-		r.sink.add(record)
-		if r.printed++; r.limit > 0 && r.printed == r.limit {
+		if r.piped != nil {
+			r.piped.ends = append(r.piped.ends, r.piped.size)
+		}
+		if r.limit > 0 && r.printed == r.limit {
 			done = true
 			break
 		}

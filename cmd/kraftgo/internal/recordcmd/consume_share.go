@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/signal"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,14 +25,9 @@ import (
 )
 
 const (
-	// shareFetchRecords is how many records a member takes at a time. Other members cannot get them
-	// meanwhile, and each delivery counts toward a record's limit.
-	shareFetchRecords = 100
 	// shareFetchWait is short because a member fetches from one broker at a time: while it waits at
 	// one without records, those of the others are not delivered.
 	shareFetchWait = 50 * time.Millisecond
-	// lastWriteTimeout is how long a write may go on after a signal.
-	lastWriteTimeout = time.Second
 )
 
 // flagsRefusedWithShare has the flags that do not go with --share, with the reasons.
@@ -71,7 +64,8 @@ type shareRun struct {
 	c          *cli.Context
 	shareGroup string
 	topicIDs   map[string]kadm.TopicID // of the topics that members know; zero: the topic is deleted
-	failedAcks atomic.Int64            // acknowledgements of a partition that were refused or lost
+	pace       sharePace
+	failedAcks atomic.Int64 // acknowledgements of a partition that were refused or lost
 }
 
 // do prints records, and accepts each after it was written.
@@ -79,10 +73,6 @@ func (r *shareRun) do() error {
 	ctx, stop := signal.NotifyContext(r.c.Context, exit.EndSignals()...)
 	defer stop()
 	context.AfterFunc(ctx, stop) // another signal ends the process at once
-	// A closed pipe would otherwise kill the process before it has accepted what it has printed.
-	brokenPipes := make(chan os.Signal, 1)
-	signal.Notify(brokenPipes, syscall.SIGPIPE)
-	defer signal.Stop(brokenPipes)
 	s, err := connection.Open(r.c)
 	if err != nil {
 		return err
@@ -97,21 +87,28 @@ func (r *shareRun) do() error {
 	if r.sink, err = r.openSink(ctx, s); err != nil {
 		return err
 	}
-	// A client's number of records for each fetch is fixed. So when fewer than that are left until
-	// --count, a second member takes them one by one.
-	first := shareFetchRecords
-	if r.limit > 0 {
-		first = min(first, r.limit)
-	}
-	for _, most := range []int{first, 1} {
-		if err == nil && ctx.Err() == nil && r.wants(most) {
-			err = r.runMember(ctx, s, most)
-		}
+	// A client's number of records for each fetch is fixed. So a new member takes over when the run wants
+	// another number.
+	r.pace = newSharePace(r.piped != nil)
+	for err == nil && ctx.Err() == nil && r.wants(1) {
+		err = r.runMember(ctx, s, r.fetchSize())
 	}
 	if err == nil {
 		fmt.Fprintln(r.c.App.ErrWriter, plural.Count(r.printed, "record"))
 	}
 	return err
+}
+
+// fetchSize returns how many records a new member takes at a time. Once fewer than that are left until
+// --count, it takes them one by one.
+func (r *shareRun) fetchSize() int {
+	switch {
+	case r.wants(r.pace.size):
+		return r.pace.size
+	case r.printed == 0:
+		return r.limit
+	}
+	return 1
 }
 
 // wants reports whether the run has room for n more records.
@@ -158,7 +155,7 @@ func (r *shareRun) beginsAtTheEnd(s *connection.Session) bool {
 	return err != nil || len(settings) == 0 || settings[0].Value == nil || *settings[0].Value == "latest"
 }
 
-// runMember joins the group, and prints records while the run has room for a whole fetch. When it
+// runMember joins the group, and prints records while recordsPerFetch is the right number. When it
 // leaves, the client releases the records that were not accepted.
 func (r *shareRun) runMember(ctx context.Context, s *connection.Session, recordsPerFetch int) error {
 	options := append(slices.Clip(s.Options),
@@ -174,13 +171,13 @@ func (r *shareRun) runMember(ctx context.Context, s *connection.Session, records
 	defer closeClient()
 	defer r.followTopics(ctx, s, client)()
 	// A poll accepts what the poll before has returned, unless it is released. So none follows an error.
-	for err == nil && ctx.Err() == nil && r.wants(recordsPerFetch) {
+	for err == nil && ctx.Err() == nil && r.wants(1) && r.fetchSize() == recordsPerFetch {
 		fetches := client.PollRecords(ctx, recordsPerFetch)
 		if fetches.NumRecords() > 0 {
 			r.assigned.Store(true) // the library has no hook for the assignment of a share group
 		}
 		if err = r.checkErrors(ctx, r.c, fetches); err == nil || errors.Is(err, kerr.UnknownTopicID) { // followTopics reports that
-			err = r.printRecords(ctx, fetches)
+			err = r.printRecords(ctx, client, fetches.Records())
 		}
 	}
 	ackCtx, cancel := context.WithTimeout(context.Background(), connection.ReachTimeout)
@@ -192,8 +189,16 @@ func (r *shareRun) runMember(ctx context.Context, s *connection.Session, records
 }
 
 // printRecords accepts or releases each record, unless it returns an error or ctx ends.
-func (r *shareRun) printRecords(ctx context.Context, fetches kgo.Fetches) error {
-	for record := range fetches.RecordsAll() {
+func (r *shareRun) printRecords(ctx context.Context, client *kgo.Client, polled []*kgo.Record) error {
+	if len(polled) == 0 {
+		return nil
+	}
+	patience := sharePatience(polled[0])
+	overdue := time.NewTicker(patience)
+	defer overdue.Stop()
+	for len(polled) > 0 {
+		record := polled[0]
+		polled = polled[1:]
 		if ctx.Err() != nil || !r.schemas.Decode(ctx, record) {
 			return nil
 		}
@@ -202,33 +207,61 @@ func (r *shareRun) printRecords(ctx context.Context, fetches kgo.Fetches) error 
 			record.Ack(kgo.AckRelease)
 			continue
 		}
-		if isWritten, err := r.write(ctx, record); !isWritten {
+		isWritten, err := r.write(ctx, record, overdue.C, func() {
+			if r.piped == nil {
+				return
+			}
+			// The reader is slow. It keeps the record in the pipe, and other members get the rest.
+			record.Ack(kgo.AckRenew)
+			for _, waiting := range polled {
+				waiting.Ack(kgo.AckRelease)
+			}
+			polled = nil
+			r.pace.slowDown()
+			flushCtx, cancel := context.WithTimeout(ctx, patience)
+			defer cancel()
+			_ = client.FlushAcks(flushCtx) // noteAcks reports a failure
+		})
+		if !isWritten {
 			return err
 		}
 		record.Ack(kgo.AckAccept)
 		r.printed++
+		r.pace.noteTaken(time.Now(), patience)
 	}
 	return nil
 }
 
-// write writes one record to the output. If ctx ends while the output is blocked, it gives up without
-// an error, and the sink must not be used again.
-func (r *shareRun) write(ctx context.Context, record *kgo.Record) (isWritten bool, err error) {
+// write writes one record to the output, and waits for the reader of a pipe. Meanwhile it calls onOverdue
+// for each tick. If ctx ends first, it gives up without an error, and the sink must not be used again.
+func (r *shareRun) write(ctx context.Context, record *kgo.Record, ticks <-chan time.Time, onOverdue func()) (isWritten bool, _ error) {
 	done := make(chan error, 1)
 	go func() {
 		r.sink.add(record)
-		done <- r.sink.flush()
+		err := r.sink.flush()
+		if err == nil && r.piped != nil {
+			err = r.piped.awaitReader(ctx)
+		}
+		done <- err
 	}()
-	select {
-	case err = <-done:
-	case <-ctx.Done():
+	for ctx.Err() == nil {
 		select {
-		case err = <-done:
-		case <-time.After(lastWriteTimeout):
-			return false, nil
+		case err := <-done:
+			if err != nil && ctx.Err() != nil {
+				return false, nil // Ctrl-C ends the reader too
+			}
+			return err == nil, err
+		case <-ticks:
+			onOverdue()
+		case <-ctx.Done():
 		}
 	}
-	return err == nil, err
+	select {
+	case err := <-done:
+		return err == nil, nil
+	case <-time.After(lastWriteTimeout):
+		return false, nil
+	}
 }
 
 // noteAcks is the client's callback for the results of acknowledgements.
