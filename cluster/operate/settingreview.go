@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -54,7 +53,7 @@ func (c *Client) SettingWarnings(ctx context.Context, kind kmsg.ConfigResourceTy
 		if k.Name == config.ReplicationBucketEnable && k.Canonical(*change.Value) == "true" && isKraftgo() {
 			warnings = append(warnings, c.bucketReplicationWarnings(ctx)...)
 		}
-		if doubt := doubtUnit(k, *change.Value); doubt != "" {
+		if doubt := doubtUnit(k, *change.Value); doubt != "" && !change.HasUnit {
 			warnings = append(warnings, doubt)
 		}
 	}
@@ -129,28 +128,6 @@ func (c *Client) reportedMirror(ctx context.Context, topic string) string {
 	return valuesOf(response.Resources[0])[config.MirroredBy]
 }
 
-// doubtUnit returns a warning if a limit is so low that it was probably meant in a larger unit, or "".
-func doubtUnit(k *config.Key, value string) string {
-	const secondsPerDay, millisPerMinute = 86_400, 60_000
-	n, err := strconv.ParseInt(k.Canonical(value), 10, 64)
-	name := lossSettingOf(k)
-	switch {
-	case err != nil || n < 0 || name == "":
-	case strings.HasPrefix(name, "local."): // the bucket keeps these records
-	case n == 0 && strings.HasPrefix(name, "retention."):
-		return k.Name + "=0 lets the brokers delete all records; -1 stands for no limit"
-	case n == 0:
-	case name == "retention.bytes" && n < 1e6:
-		return fmt.Sprintf("%s=%d is only %s for each partition; a size may have a unit, as in %[2]dMB", k.Name, n, plural.Count(n, "byte"))
-	case name == "retention.bytes":
-	case n < millisPerMinute:
-		return fmt.Sprintf("%s=%d is only %s, after which records can be deleted; a time may have a unit, as in 7d", k.Name, n, plural.Count(n, "millisecond"))
-	case n%secondsPerDay == 0 && n%millisPerMinute != 0: // round in seconds, and not in milliseconds
-		return fmt.Sprintf("%s=%d is in milliseconds, and so only %s; for so many seconds write %dd", k.Name, n, config.Milliseconds(n), n/secondsPerDay)
-	}
-	return ""
-}
-
 // lossSettingOf returns the topic setting that can delete records and that k is, or whose default k is in
 // the same unit. Only such defaults can change while brokers run. It returns "" if there is none.
 func lossSettingOf(k *config.Key) string {
@@ -166,6 +143,26 @@ func lossSettingOf(k *config.Key) string {
 // SettingLosses returns a sentence for each change of a topic or of brokers that can delete records.
 // It must be called before the change. It returns none if the present values cannot be read.
 func (c *Client) SettingLosses(ctx context.Context, r Resource, changes ...SettingChange) (losses []string) {
+	for _, loss := range c.findLosses(ctx, r, changes) {
+		if loss.now == UnknownValue {
+			continue
+		}
+		if loss.next == UnknownValue {
+			loss.next = "its default"
+		}
+		losses = append(losses, fmt.Sprintf("the change of %s from %s to %s can delete records", loss.Name, loss.now, loss.next))
+	}
+	return losses
+}
+
+// settingLoss is a change that can delete records. Either value may be [UnknownValue].
+type settingLoss struct {
+	SettingChange
+	now, next string
+}
+
+// findLosses assumes the worst of values that it cannot read. A topic without a name is a new one.
+func (c *Client) findLosses(ctx context.Context, r Resource, changes []SettingChange) (losses []settingLoss) {
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
 	ofBroker := sync.OnceValue(func() map[string]*string {
@@ -184,33 +181,47 @@ func (c *Client) SettingLosses(ctx context.Context, r Resource, changes ...Setti
 		return values
 	})
 	isTopic := r.Type == kmsg.ConfigResourceTypeTopic
-	keepsPolicy := isTopic && !slices.ContainsFunc(changes, func(s SettingChange) bool { return s.Name == cleanupPolicy })
+	// after returns the value of a topic setting once the changes are made.
+	after := func(name string, change SettingChange) string {
+		switch {
+		case change.Value != nil:
+			return config.Lookup(config.Topic, name).Canonical(*change.Value)
+		case isTopic:
+			return topicValue(name, ofBroker())
+		}
+		return UnknownValue
+	}
+	policy := func() string {
+		if !isTopic {
+			return UnknownValue
+		}
+		if change, ok := lastChange(changes, cleanupPolicy); ok {
+			return after(cleanupPolicy, change)
+		}
+		return topicValue(cleanupPolicy, present())
+	}
 	for _, change := range changes {
 		k := config.Lookup(settingScopes[r.Type], change.Name)
-		if k == nil || lossSettingOf(k) == "" {
+		if last, _ := lastChange(changes, change.Name); k == nil || lossSettingOf(k) == "" || last != change {
 			continue
 		}
 		name := lossSettingOf(k)
-		now := topicValue(name, present())
-		next := UnknownValue
-		if change.Value != nil {
-			next = k.Canonical(*change.Value)
-		} else if isTopic {
-			next = topicValue(name, ofBroker())
+		loss := settingLoss{change, topicValue(name, present()), after(name, change)}
+		if DeletesMore(name, loss.now, loss.next, policy()) {
+			losses = append(losses, loss)
 		}
-		policy := UnknownValue
-		if keepsPolicy {
-			policy = topicValue(cleanupPolicy, present())
-		}
-		if now == UnknownValue || !DeletesMore(name, now, next, policy) {
-			continue
-		}
-		if next == UnknownValue {
-			next = "its default"
-		}
-		losses = append(losses, fmt.Sprintf("the change of %s from %s to %s can delete records", k.Name, now, next))
 	}
 	return losses
+}
+
+// lastChange returns the change of a setting that counts.
+func lastChange(changes []SettingChange, name string) (_ SettingChange, ok bool) {
+	for _, change := range slices.Backward(changes) {
+		if change.Name == name {
+			return change, true
+		}
+	}
+	return SettingChange{}, false
 }
 
 // topicValue returns a topic setting from the settings of a topic, or its default from those of a broker.

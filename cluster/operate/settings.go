@@ -119,6 +119,8 @@ func hasSetting(list []Setting, name string) bool {
 type SettingChange struct {
 	Name  string
 	Value *string // nil: the setting gets its default again
+	// HasUnit says that the user has written Value with a unit, and so means it: see [Client.CheckUnits].
+	HasUnit bool
 }
 
 // CheckSettingNames returns an error if a resource has no setting of one of these names. The check

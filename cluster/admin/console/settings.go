@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // This file shows the settings of topics, brokers and groups, and changes those of brokers and groups one at a time.
@@ -100,11 +99,14 @@ func planSetting(ctx context.Context, v *visit, form url.Values) (*change, error
 	wanted, now, after := operate.SettingChange{Name: s.Name}, unknown, cell{Text: "removed", Tone: "muted"}
 	c.Command = v.command("config unset", append(words, s.Name))
 	if typed := strings.TrimSpace(form.Get("value")); typed != "" {
-		value, err := config.WithoutUnit(s.Name, typed)
-		if err != nil {
+		if wanted, err = operate.ParseSettingChange(s.Name, typed); err != nil {
 			return nil, err
 		}
-		wanted.Value, after, c.Command = &value, cell{Text: value, Tone: "mono"}, v.command("config set", append(words, s.Name+"="+value))
+		if err := v.cluster.CheckUnits(ctx, r, wanted); err != nil {
+			return nil, err
+		}
+		after = cell{Text: *wanted.Value, Tone: "mono"}
+		c.Command = v.command("config set", append(words, s.Name+"="+wanted.Text()))
 	}
 	if r.Name == "" && s.Source == "broker" { // the value for all brokers changes, which is another one
 		all, err := v.cluster.Settings(ctx, r)

@@ -18,7 +18,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
-	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
@@ -33,16 +32,16 @@ func createTopicFields(context.Context, *visit) ([]field, error) {
 	}, nil
 }
 
-// parseSettings returns the settings of a form, without units.
-func parseSettings(text string) (map[string]*string, error) {
+// parseSettings returns the settings of a form by their names.
+func parseSettings(text string) (map[string]operate.SettingChange, error) {
 	pairs, err := parsePairs("settings", text)
-	out := map[string]*string{}
+	out := map[string]operate.SettingChange{}
 	for _, pair := range pairs {
-		value, unitErr := config.WithoutUnit(pair[0], pair[1])
-		if out[pair[0]] != nil {
+		setting, unitErr := operate.ParseSettingChange(pair[0], pair[1])
+		if out[pair[0]].Value != nil {
 			unitErr = fmt.Errorf("settings: %s is there twice; remove one line", pair[0])
 		}
-		out[pair[0]], err = &value, cmp.Or(err, unitErr)
+		out[pair[0]], err = setting, cmp.Or(err, unitErr)
 	}
 	return out, err
 }
@@ -62,11 +61,16 @@ func planCreateTopic(ctx context.Context, v *visit, form url.Values) (*change, e
 			numbers[label], flags = n, append(flags, flag(label, itoa(n)))
 		}
 	}
-	settings, err := parseSettings(form.Get("settings"))
+	typed, err := parseSettings(form.Get("settings"))
 	var changes []operate.SettingChange
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		changes = append(changes, operate.SettingChange{Name: key, Value: settings[key]})
-		flags = append(flags, flag("config", key+"="+*settings[key]))
+	settings := map[string]*string{}
+	for _, key := range slices.Sorted(maps.Keys(typed)) {
+		changes = append(changes, typed[key])
+		settings[key] = typed[key].Value
+		flags = append(flags, flag("config", key+"="+typed[key].Text()))
+	}
+	if err == nil {
+		err = v.cluster.CheckUnits(ctx, topicResource(""), changes...)
 	}
 	if err == nil {
 		var answers kadm.CreateTopicResponses
@@ -132,11 +136,13 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 	var checked []kadm.AlterConfig
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(wanted)), maps.Keys(shown))))) {
 		now, after := unknown, cell{Text: "the default", Tone: "muted"}
-		switch value := wanted[key]; {
+		change := wanted[key]
+		change.Name = key
+		switch value := change.Value; {
 		case value == nil:
 			flags = append(flags, flag("delete-config", key))
-		case shown[key] == nil || *shown[key] != *value:
-			after, flags = cell{Text: *value, Tone: "mono"}, append(flags, flag("config", key+"="+*value))
+		case shown[key].Value == nil || *shown[key].Value != *value:
+			after, flags = cell{Text: *value, Tone: "mono"}, append(flags, flag("config", key+"="+change.Text()))
 		default:
 			continue
 		}
@@ -151,14 +157,17 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 				value.Text += " (" + readable + ")"
 			}
 		}
-		if checked = append(checked, kadm.AlterConfig{Name: key, Value: wanted[key]}); wanted[key] == nil {
+		if checked = append(checked, kadm.AlterConfig{Name: key, Value: change.Value}); change.Value == nil {
 			checked[len(checked)-1].Op = kadm.DeleteConfig
 		}
-		changes = append(changes, operate.SettingChange{Name: key, Value: wanted[key]})
+		changes = append(changes, change)
 		c.preview.add(text(key), now, after)
 	}
 	if len(changes) == 0 {
 		return nil, errors.New("no setting was edited")
+	}
+	if err := v.cluster.CheckUnits(ctx, topicResource(name), changes...); err != nil {
+		return nil, err
 	}
 	if c.confirm != "" {
 		c.notes = []string{"With these settings the brokers may delete records at once, which cannot be put back into the topic." + v.copyAdvice(ctx, name)}

@@ -20,12 +20,25 @@ func TestAReviewHasTheWarningsOfTheCommands(t *testing.T) {
 	}
 	review("grant", "can never match", "who", "ann", "what", "read", "type", "topic", "name", "*.private", "deny", "on")
 	review("set-quota", "no wildcards", "user", "app-*", "fetch", "1MB")
-	review("create-topic", "only 7 milliseconds", "name", "new", "settings", "retention.ms=7")
 	review("alter-topic?topic=t", "preallocate is not honored", "settings", "preallocate=true")
 	review("create-topic", "has no bucket", "name", "new", "settings", "replication.bucket.enable=true")
 	review("alter-topic?topic=t", "at least two racks", "settings", "replication.bucket.enable=true")
 	review("alter-topic?topic=t", "To confirm, type t", "settings", "min.compaction.lag.ms=0")
-	review("alter-broker?broker=1&setting=log.retention.ms", "only 7 milliseconds", "value", "7")
+}
+
+func TestAReviewRefusesARetentionInTheWrongUnit(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 1, 1)
+	for change, form := range map[string][]string{
+		"create-topic":        {"name", "new", "settings", "retention.ms=604800"},
+		"alter-topic?topic=t": {"settings", "retention.ms=604800"},
+		"alter-broker?broker=1&setting=log.retention.ms": {"value", "604800"},
+	} {
+		u.wantText(u.do("/change/"+change, values(form...)), http.StatusUnprocessableEntity, "write 604800ms")
+		form[len(form)-1] += "ms"
+		u.wantText(u.do("/change/"+change, values(form...)), http.StatusOK, "retention.ms=604800ms")
+	}
 }
 
 func TestAReviewHasTheRuleOfTheTopicPolicy(t *testing.T) {

@@ -45,7 +45,7 @@ func TestAReplicaThatHoldsBackTombstonesIsNamed(t *testing.T) {
 	two := one.Join(map[string]string{"log.cleaner.threads": "0"})
 	sh.Must(t, "", "cluster", "health", "--wait", "1m")
 	sh.Must(t, "", "topic", "create", "state", "--partitions", "1", "--replicas", "2", "--config", "cleanup.policy=compact",
-		"--config", "segment.ms=1", "--config", "delete.retention.ms=1", "--config", "min.cleanable.dirty.ratio=0.01")
+		"--config", "segment.ms=1", "--config", "delete.retention.ms=1ms", "--config", "min.cleanable.dirty.ratio=0.01")
 	sh.WaitForTopic(t, "state")
 	sh.Must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"state","partition":0,"replicas":[%d,%d]}]}`, one.Broker(), two.Broker()), "reassign", "apply", "-", "--watch")
 	sh.Must(t, "", "topic", "elect", "state")

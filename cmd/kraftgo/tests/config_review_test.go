@@ -12,30 +12,63 @@ func TestDoubtfulSettingsAreAcceptedWithAWarning(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
 	for _, c := range [][2]string{
-		{"topic create t --config retention.ms=7", "warning: retention.ms=7 is only 7 milliseconds"},
+		{"topic create t --config retention.ms=7ms", ""},
 		{"topic create u --config retention.ms=9d --config retention.ms=1d", "more than once"},
 		{"topic alter t --config retention.ms=604800", "write 7d"},
-		{"topic alter t --config retention.ms=0", "-1 stands for no limit"},
-		{"config set topic t retention.bytes=10", "as in 10MB"},
+		{"topic alter t --config retention.ms=0s", "from 604800 to 0 can delete records"},
 		{"config set topic t retention.ms=30d retention.bytes=-1 min.compaction.lag.ms=0", ""},
 		{"config unset topic t retention.ms", "from 2592000000 to 604800000 can delete records"},
 		{"config unset topic u retention.ms", ""},
 		{"topic alter t --config cleanup.policy=compact", "from delete to compact can delete records"},
 		{"topic alter t --config retention.ms=1h", ""},
 		{"config set brokers log.retention.ms=1d", "from 604800000 to 86400000 can delete records"},
-		{"config set broker 1 log.retention.ms=168", "only 168 milliseconds"},
 		{"topic create w --config replication.bucket.enable=true", "no effect on broker 1, which has no bucket"},
 		{"topic alter t --config replication.bucket.enable=TRUE", "at least two racks"},
 		{"config set topic u replication.bucket.enable=true", "has no bucket"},
 		{"config set topic u replication.bucket.enable=false", ""},
 		{"apply " + commandtest.WriteFile(t, "topics: [{name: x, settings: {replication.bucket.enable: true}}]"), "has no bucket"},
-		{"apply " + commandtest.WriteFile(t, "topics: [{name: v, settings: {retention.ms: 7}}]"), ":1: retention.ms=7 is only"},
+		{"apply " + commandtest.WriteFile(t, "topics: [{name: v, settings: {retention.ms: 7, cleanup.policy: compact}}]"), ":1: retention.ms=7 is only"},
 	} {
 		_, notes, code := sh.Run("", strings.Fields(c[0])...)
 		if code != 0 || !strings.Contains(notes, c[1]) || c[1] == "" && notes != "" {
 			t.Errorf("%s: got exit %d and %q, want 0 and %q", c[0], code, notes, c[1])
 		}
 	}
+}
+
+func TestALimitInTheWrongUnitIsRefusedBeforeItDeletesRecords(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Ends(t, 0, "", "topic create t --partitions 1")
+	sh.Ends(t, 0, "", "topic create state --config cleanup.policy=compact")
+	before := sh.Must(t, "", "export") + sh.Must(t, "", "config", "get", "broker", "1")
+	for line, text := range map[string]string{
+		"config set topic t retention.ms=604800":                                                             "write 7d. It is refused, since it can delete records. If you mean it, write 604800ms",
+		"config set topic t retention.bytes=10":                                                              "write 10B",
+		"config set topic state delete.retention.ms=86400":                                                   "write 1d",
+		"config set topic state retention.ms=3600 cleanup.policy=delete":                                     "write 3600ms",
+		"config set brokers log.retention.ms=168":                                                            "only 168 milliseconds",
+		"config set broker 1 log.retention.bytes=500":                                                        "as in 500MB",
+		"topic alter t --partitions 2 --config retention.ms=0":                                               "-1 stands for no limit",
+		"topic create new --config retention.ms=604800":                                                      "write 7d",
+		"topic create t new --if-not-exists --config retention.ms=604800":                                    "write 7d",
+		"topic undelete gone --config retention.ms=604800":                                                   "write 7d",
+		"apply " + commandtest.WriteFile(t, "topics: [{name: new, settings: {retention.ms: 7}}]"):            ":1: topic new: retention.ms=7 is only",
+		"apply --force " + commandtest.WriteFile(t, "topics: [{name: t, settings: {retention.ms: 604800}}]"): "write 604800ms",
+	} {
+		sh.Ends(t, 2, "", line, text)
+	}
+	if after := sh.Must(t, "", "export") + sh.Must(t, "", "config", "get", "broker", "1"); after != before {
+		t.Errorf("the cluster has\n%s\nwant it as before:\n%s", after, before)
+	}
+
+	sh.Ends(t, 0, "", "topic create t --if-not-exists --config retention.ms=604800")
+	sh.Ends(t, 0, "", "config set topic state retention.ms=3600") // a compacted topic ignores it
+	sh.Ends(t, 0, "", "config set topic t retention.ms=604800ms retention.bytes=10B")
+	export := sh.Must(t, "", "export", "--only", "topics")
+	sh.StartBroker(t, nil)
+	sh.Ends(t, 0, export, "apply -", "retention.ms=604800", "made 2 changes")
 }
 
 func TestOwnSettingsAreShownWhileTheyAreUnset(t *testing.T) {

@@ -34,7 +34,7 @@ func TestConfigValues(t *testing.T) {
 	sh.Fails(t, 2, "does not exist", "config", "set", "topic", "none", "retention.ms=1")
 	sh.Fails(t, 2, "topic none does not exist", "config", "get", "topic", "none")
 	sh.Fails(t, 2, "broker 9 is not registered", "config", "get", "broker", "9")
-	sh.Fails(t, 2, "broker 9 is not registered", "config", "set", "broker", "9", "log.retention.ms=1")
+	sh.Fails(t, 2, "broker 9 is not registered", "config", "set", "broker", "9", "log.retention.ms=1ms")
 	sh.Fails(t, 2, "no setting retention", "config", "get", "topic", "a", "retention")
 	sh.Fails(t, 2, "no setting retention.m", "config", "unset", "topic", "a", "retention.m")
 	sh.Fails(t, 2, "no setting log.cleaner.backoff", "config", "unset", "brokers", "log.cleaner.backoff")

@@ -135,7 +135,7 @@ func TestSoundReplicasAgreeUnderLoad(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	nodes := sh.StartThreeBrokers(t, map[string]string{"log.cleaner.backoff.ms": "20", "log.flush.offset.checkpoint.interval.ms": "50", "transaction.state.log.num.partitions": "2"})
 	sh.Must(t, "", "topic", "create", "state", "--partitions", "1", "--replicas", "3", "--config", "cleanup.policy=compact",
-		"--config", "segment.ms=50", "--config", "delete.retention.ms=1", "--config", "min.cleanable.dirty.ratio=0.01")
+		"--config", "segment.ms=50", "--config", "delete.retention.ms=1ms", "--config", "min.cleanable.dirty.ratio=0.01")
 	sh.WaitForTopic(t, "state")
 	client, err := kgo.NewClient(kgo.SeedBrokers(nodes[1].Client()), kgo.TransactionalID("writer"), kgo.DefaultProduceTopic("state"))
 	if err != nil {

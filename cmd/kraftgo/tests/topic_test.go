@@ -34,7 +34,7 @@ func TestTopicCommands(t *testing.T) {
 		t.Errorf("got %+v, want the topics b, c and orders, with 6 partitions in orders", rows)
 	}
 
-	sh.Must(t, "", "topic", "alter", "orders", "--partitions", "8", "--config", "retention.ms=5000", "--delete-config", "cleanup.policy")
+	sh.Must(t, "", "topic", "alter", "orders", "--partitions", "8", "--config", "retention.ms=5000ms", "--delete-config", "cleanup.policy")
 	sh.Fails(t, 2, "add partitions", "topic", "alter", "orders", "--partitions", "2")
 	sh.Fails(t, 2, "alter topic orders", "topic", "alter", "orders", "--config", "retention.ms=long")
 	sh.Fails(t, 2, "topic none does not exist", "topic", "alter", "none", "--partitions", "2")

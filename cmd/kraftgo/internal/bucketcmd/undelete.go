@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -90,14 +91,14 @@ func listDeleted(c *cli.Context) error {
 
 func bringTopicBack(c *cli.Context, begin func(*operate.Client, context.Context, string, backupstatus.TopicOptions) (backupstatus.TopicRestore, error)) error {
 	names, err := cmdline.ReadNames(c, "topic", 1, 1)
-	pairs, pairsErr := cmdline.ReadSettingPairs(c, "config")
+	settings, settingsErr := cmdline.ReadSettings(c, "config")
 	at, atErr := ReadPointTime(c)
-	if err = errors.Join(err, pairsErr, atErr, output.CheckFormat(c)); err != nil {
+	if err = errors.Join(err, settingsErr, atErr, output.CheckFormat(c)); err != nil {
 		return err
 	}
 	o := backupstatus.TopicOptions{As: c.String("as"), Settings: map[string]string{}, DeletedID: c.String("id"), At: at, Point: c.String("point"), SkipsDamage: c.Bool("skip-damage")}
-	for _, p := range pairs {
-		o.Settings[p.Key] = p.Value
+	for _, setting := range settings {
+		o.Settings[setting.Name] = *setting.Value
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
 		if c.Bool("cancel") {
@@ -106,6 +107,9 @@ func bringTopicBack(c *cli.Context, begin func(*operate.Client, context.Context,
 				return err
 			}
 			return output.PrintResult(c, map[string]string{"cancelled": name}, "cancelled the restore of topic %s", name)
+		}
+		if err := s.Cluster.CheckUnits(s.Ctx, operate.Resource{Type: kmsg.ConfigResourceTypeTopic}, settings...); err != nil {
+			return err
 		}
 		r, err := begin(s.Cluster, s.Ctx, names[0], o)
 		if err == nil && !c.Bool("no-wait") {

@@ -3,14 +3,15 @@ package cmdline
 import (
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
-// ReadSettingPairs returns the settings of a repeated flag, without units.
-func ReadSettingPairs(c *cli.Context, flag string) ([]Pair, error) {
+// ReadSettings returns the settings of a repeated flag.
+func ReadSettings(c *cli.Context, flag string) ([]operate.SettingChange, error) {
 	pairs, err := ReadPairs(c, flag)
+	changes := make([]operate.SettingChange, len(pairs))
 	for i := 0; err == nil && i < len(pairs); i++ {
-		pairs[i].Value, err = config.WithoutUnit(pairs[i].Key, pairs[i].Value)
+		changes[i], err = operate.ParseSettingChange(pairs[i].Key, pairs[i].Value)
 	}
-	return pairs, err
+	return changes, err
 }

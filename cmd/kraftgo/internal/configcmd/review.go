@@ -8,9 +8,12 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 )
 
-// WithReview calls apply, which makes the changes. If it succeeds, WithReview says which of them can
-// delete records, which are probably mistakes, and which a mirror can undo.
+// WithReview calls apply, which makes the changes, unless one is probably in the wrong unit. If it succeeds,
+// WithReview says which of them can delete records, which are probably mistakes, and which a mirror can undo.
 func WithReview(c *cli.Context, s *connection.Session, r operate.Resource, changes []operate.SettingChange, apply func() error) error {
+	if err := s.Cluster.CheckUnits(s.Ctx, r, changes...); err != nil {
+		return err
+	}
 	losses := s.Cluster.SettingLosses(s.Ctx, r, changes...)
 	if err := apply(); err != nil {
 		return err

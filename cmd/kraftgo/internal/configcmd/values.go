@@ -14,7 +14,6 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -110,10 +109,11 @@ func configSet(c *cli.Context) error {
 		if !ok || name == "" {
 			return fmt.Errorf("%q: want SETTING=VALUE", word)
 		}
-		if value, err = config.WithoutUnit(name, value); err != nil {
+		change, err := operate.ParseSettingChange(name, value)
+		if err != nil {
 			return err
 		}
-		changes = append(changes, operate.SettingChange{Name: name, Value: &value})
+		changes = append(changes, change)
 	}
 	return changeSettings(c, r, changes)
 }

@@ -51,8 +51,9 @@ type Change struct {
 	Status         Status   `json:"status"`
 	Error          string   `json:"error,omitempty"`
 
-	at   Place
-	step step
+	at           Place
+	step         step
+	hasWrongUnit bool // a setting is refused for that reason
 	// The step says which of these it uses.
 	topic       *topic
 	settings    []setting

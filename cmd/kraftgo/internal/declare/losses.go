@@ -17,6 +17,25 @@ import (
 
 const cleanupPolicy = "cleanup.policy"
 
+// checkUnits refuses the values that are probably in the wrong unit. Force does not allow them: it is for
+// a loss that the user has meant.
+func (p *planner) checkUnits(ctx context.Context) {
+	for _, c := range p.plan.Changes {
+		topic := operate.Resource{Type: kmsg.ConfigResourceTypeTopic}
+		if c.step == alterTopics {
+			topic.Name = c.Name
+		}
+		var changes []operate.SettingChange
+		for _, s := range c.settings {
+			changes = append(changes, s.change())
+		}
+		if err := p.cluster.CheckUnits(ctx, topic, changes...); err != nil {
+			c.hasWrongUnit = true
+			p.refuse(c.at, "topic %s: %v", c.Name, err)
+		}
+	}
+}
+
 // findLosses marks the planned changes that delete records, and refuses them without Force. It asks
 // each broker, since a default may come from a broker's own settings.
 func (p *planner) findLosses(ctx context.Context) error {

@@ -6,6 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -142,5 +143,7 @@ func (p *parser) setting(scope config.Scope, entry pair) setting {
 	if s.value, err = canonicalValue(scope, s.name, text); ok && err != nil {
 		p.fail(s.at, "%v", err)
 	}
+	written, _ := operate.ParseSettingChange(s.name, text) // canonicalValue has the same error
+	s.hasUnit = written.HasUnit
 	return s
 }

@@ -148,11 +148,11 @@ func (p *planner) noteDoubtfulSettings(ctx context.Context) {
 		}
 		for _, s := range c.settings {
 			pair := [2]string{s.name, s.value}
-			if s.isUnset || isChecked[pair] {
+			if s.isUnset || c.hasWrongUnit || isChecked[pair] {
 				continue
 			}
 			isChecked[pair] = true
-			for _, warning := range p.cluster.SettingWarnings(ctx, kind, operate.SettingChange{Name: s.name, Value: &s.value}) {
+			for _, warning := range p.cluster.SettingWarnings(ctx, kind, s.change()) {
 				p.note(s.at, "%s", warning)
 			}
 		}

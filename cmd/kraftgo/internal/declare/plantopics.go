@@ -74,6 +74,7 @@ func (p *planner) planTopics(ctx context.Context) error {
 		}
 	}
 	p.warnOfNewPartitions(ctx, grown)
+	p.checkUnits(ctx)
 	return p.findLosses(ctx)
 }
 

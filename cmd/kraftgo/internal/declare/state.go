@@ -63,6 +63,15 @@ type setting struct {
 	name    string
 	value   string // in the form that canonicalValue returns
 	isUnset bool   // the setting is to have its default
+	hasUnit bool   // the file has the value with a unit
+}
+
+// change returns what the setting asks of the brokers.
+func (s setting) change() operate.SettingChange {
+	if s.isUnset {
+		return operate.SettingChange{Name: s.name}
+	}
+	return operate.SettingChange{Name: s.name, Value: &s.value, HasUnit: s.hasUnit}
 }
 
 type user struct {

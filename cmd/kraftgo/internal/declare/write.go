@@ -147,7 +147,8 @@ func entries[From, To any](hasSection bool, list []From, convert func(From) To) 
 func settingsEntry(list []setting) map[name]literal {
 	out := map[name]literal{}
 	for _, s := range list {
-		out[name(s.name)] = literal(s.value)
+		s.hasUnit = true // the cluster has the value, so it needs no second confirmation
+		out[name(s.name)] = literal(s.change().Text())
 	}
 	return out
 }

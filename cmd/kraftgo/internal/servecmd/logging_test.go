@@ -102,7 +102,7 @@ func TestTheControllerLogsChanges(t *testing.T) {
 		}
 	}
 	waitForLog(`msg="broker has joined" broker=3`)
-	sh.Must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "2", "--config", "retention.ms=5000")
+	sh.Must(t, "", "topic", "create", "t", "--partitions", "2", "--replicas", "2", "--config", "retention.ms=5000ms")
 	sh.WaitForTopic(t, "t")
 	waitForLog(`msg="topic created" topic=t partitions=2 replicas=2`)
 	waitForLog(`msg="setting changed" topic=t setting=retention.ms value=5000`)

@@ -93,7 +93,7 @@ func topicCreate(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	given, err := cmdline.ReadSettingPairs(c, "config")
+	settings, err := cmdline.ReadSettings(c, "config")
 	if err != nil {
 		return err
 	}
@@ -105,12 +105,18 @@ func topicCreate(c *cli.Context) error {
 		return fmt.Errorf("--replicas %d: want a number from 1, or -1", replicas)
 	}
 	configs := map[string]*string{}
-	var settings []operate.SettingChange
-	for _, p := range given {
-		configs[p.Key] = &p.Value
-		settings = append(settings, operate.SettingChange{Name: p.Key, Value: &p.Value})
+	for _, setting := range settings {
+		configs[setting.Name] = setting.Value
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
+		isMissing := func(topic string) bool {
+			_, err := s.Cluster.Topic(s.Ctx, topic)
+			return err != nil
+		}
+		err := s.Cluster.CheckUnits(s.Ctx, operate.Resource{Type: kmsg.ConfigResourceTypeTopic}, settings...)
+		if err != nil && (!c.Bool("if-not-exists") || slices.ContainsFunc(topics, isMissing)) {
+			return err
+		}
 		spec := operate.NewTopic{Partitions: int32(partitions), Replicas: int16(replicas), Configs: configs}
 		refusals, err := s.Cluster.CreateTopics(s.Ctx, spec, topics...)
 		if err != nil {
@@ -247,16 +253,17 @@ func topicAlter(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	set, err := cmdline.ReadSettingPairs(c, "config")
+	settings, err := cmdline.ReadSettings(c, "config")
 	if err != nil {
 		return err
 	}
 	var changes []kadm.AlterConfig
-	for _, p := range set {
-		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: p.Key, Value: &p.Value})
+	for _, setting := range settings {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: setting.Name, Value: setting.Value})
 	}
 	for _, key := range cmdline.RepeatedValues(c, "delete-config") {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
+		settings = append(settings, operate.SettingChange{Name: key})
 	}
 	partitions := c.Int("partitions")
 	switch {
@@ -274,10 +281,6 @@ func topicAlter(c *cli.Context) error {
 			if _, err := s.Cluster.PlanReplicas(s.Ctx, topics[0], c.Int("replicas"), newMinInSync(changes)); err != nil {
 				return err
 			}
-		}
-		var settings []operate.SettingChange
-		for _, change := range changes {
-			settings = append(settings, operate.SettingChange{Name: change.Name, Value: change.Value})
 		}
 		alter := func() error { return s.Cluster.AlterTopic(s.Ctx, topics[0], changes, partitions) }
 		if err := configcmd.WithReview(c, s, operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: topics[0]}, settings, alter); err != nil {
