@@ -2,9 +2,11 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -68,6 +70,50 @@ func targetReplicasOf(s kmsg.DescribeConfigsResponseResourceConfig) string {
 // GrowsDefaultTopics reports whether a topic that names no number of replicas grows to three as brokers join.
 // It asks the given broker.
 func (c *Client) GrowsDefaultTopics(ctx context.Context, broker int32) bool {
+	grows, _ := c.growsDefaultTopics(ctx, broker)
+	return grows
+}
+
+func (c *Client) growsDefaultTopics(ctx context.Context, broker int32) (bool, error) {
 	r, err := c.describeBrokerFully(ctx, broker, []string{control.ReplicasSetting})
-	return err == nil && valuesOf(r)[control.ReplicasSetting] == "3" && r.Configs[0].Source == kmsg.ConfigSourceDefaultConfig
+	return err == nil && valuesOf(r)[control.ReplicasSetting] == "3" && r.Configs[0].Source == kmsg.ConfigSourceDefaultConfig, err
+}
+
+// Growth says whether the topics of a small cluster get more replicas as brokers join.
+type Growth struct {
+	// Replicas is how many a new topic gets now, if it names no number; 0: topics do not grow.
+	Replicas int
+	// IsAssumed says that the client may not read whether an operator has set another default.
+	IsAssumed bool
+}
+
+// GrownReplicas is the number to which topics grow.
+const GrownReplicas = 3
+
+// Covers reports whether a topic with so many replicas looks like one that will grow. Brokers do not
+// report whether it has named that number.
+func (g Growth) Covers(replicas int) bool {
+	return g.Replicas > 0 && replicas >= g.Replicas && replicas < GrownReplicas
+}
+
+// FindGrowth returns the zero Growth for Apache Kafka, for a cluster with enough brokers, and after an error.
+func (c *Client) FindGrowth(ctx context.Context) Growth {
+	survey, err := c.Survey(ctx)
+	usable := slices.DeleteFunc(survey.Brokers, func(b *Broker) bool { return b.Cordoned })
+	if err != nil || len(usable) >= GrownReplicas {
+		return Growth{}
+	}
+	alive := slices.DeleteFunc(usable, func(b *Broker) bool { return !b.isAlive() })
+	if len(alive) == 0 {
+		return Growth{}
+	}
+	grows, err := c.growsDefaultTopics(ctx, alive[0].ID)
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		level, _ := c.finalizedLevel(ctx) // 0 after an error
+		grows = level > 0
+	}
+	if !grows {
+		return Growth{}
+	}
+	return Growth{Replicas: len(alive), IsAssumed: err != nil}
 }

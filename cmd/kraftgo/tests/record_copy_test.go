@@ -46,10 +46,10 @@ func TestTopicCopy(t *testing.T) {
 			t.Errorf("after run %d, the filtered copy has %d records, want 50", i+1, got)
 		}
 	}
-	// If the target has another number of partitions, records are spread by their keys, as Java's
+	// If the target has another number of partitions, and the keys fit no hash, records are spread as Java's
 	// clients do it. With --key and --partitioner, 'consume' reads only the partition to which
 	// these clients send the key.
-	sh.Must(t, "", "topic", "create", "five", "--partitions", "5")
+	sh.Must(t, "", "topic", "create", "five", "--partitions", "5", "--config", "retention.ms=-1")
 	sh.Must(t, "", "topic", "copy", "t", "five")
 	foundInKeyPartition := 0
 	for i := range 7 {
@@ -60,9 +60,9 @@ func TestTopicCopy(t *testing.T) {
 	}
 	// The command finds out that an address is in the cluster of the source, however it is written.
 	sh.Fails(t, 1, "copied to itself", "topic", "copy", "t", "t", "--to-server", strings.Replace(own.Client(), "127.0.0.1", "localhost", 1))
-	sh.Must(t, "", "topic", "create", "t", "-b", other.Client())
+	sh.Must(t, "", "topic", "create", "t", "-b", other.Client(), "--config", "retention.ms=-1")
 	sh.Must(t, "", "topic", "copy", "t", "t", "--to-server", other.Client())
-	sh.Must(t, "", "topic", "create", "small", "--config", "max.message.bytes=1")
+	sh.Must(t, "", "topic", "create", "small", "--config", "max.message.bytes=1", "--config", "retention.ms=-1")
 	for args, want := range map[string]string{
 		"t t":                       "copied to itself",
 		"t":                         "which topic?",
@@ -99,4 +99,38 @@ func TestTopicCopyKeepsTheReplicas(t *testing.T) {
 			t.Errorf("a copy to a single broker: exit %d, %s; want %q", code, stderr, want)
 		}
 	}
+}
+
+func TestTheTargetOfACopyKeepsItsRecords(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	login := sh.StartWithACLs(t)
+	sh.Ends(t, 0, "", "config set brokers log.cleanup.policy=compact,delete")
+	other := sh.Getenv("KRAFTGO_BOOTSTRAP_SERVER")
+	sh.Must(t, "{users: [{name: team}], acls: [{user: team, allow: [create, write], topic: '*'}]}", "apply", "-", "--password-dir", commandtest.PasswordDir(t, "team"))
+	asTeam := " --to-server " + login + " --to-command-config " + commandtest.LoginFlags(t, login, "team")[3]
+	sh.StartBroker(t, map[string]string{"log.retention.ms": "-1", "message.max.bytes": "2000000", "log.message.timestamp.before.max.ms": "3600000"})
+	sh.Ends(t, 0, "", "topic create ledger --partitions 1")
+	sh.Ends(t, 0, "a\nb\n", "produce ledger --key k")
+
+	sh.Ends(t, 0, "", "topic copy ledger new --to-server "+other)
+	sh.Ends(t, 0, "", "topic copy ledger near")
+	sh.Ends(t, 0, "", "topic copy ledger blind"+asTeam)
+	for line, want := range map[string]string{
+		"new -b " + other:   "map[cleanup.policy:delete max.message.bytes:2000000 retention.ms:-1]",
+		"near":              "map[]",
+		"blind -b " + other: "map[cleanup.policy:delete delete.retention.ms:86400000 min.compaction.lag.ms:0 retention.bytes:-1 retention.ms:-1]",
+	} {
+		described := commandtest.Parse[[]operate.TopicDescription](t, sh.Must(t, "", strings.Fields("topic describe --format json "+line)...))
+		if got := fmt.Sprint(described[0].Configs); got != want {
+			t.Errorf("%s has the settings %s, want %s", line, got, want)
+		}
+	}
+
+	sh.Ends(t, 0, "", "topic create old -b "+other)
+	sh.Ends(t, 2, "", "topic copy ledger old --to-server "+other, "Give it cleanup.policy=delete retention.ms=-1", "--force")
+	sh.Ends(t, 0, "", "consume old --until end -b "+other, "0 records")
+	sh.Ends(t, 0, "", "topic copy ledger old --force --to-server "+other, "2 records")
+	sh.Ends(t, 0, "", "topic copy ledger new --to-server "+other, "2 records")
+	sh.Ends(t, 0, "", "topic copy ledger blind"+asTeam, "may not describe", "2 records")
 }

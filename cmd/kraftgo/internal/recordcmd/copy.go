@@ -6,8 +6,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +21,6 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
-	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 const copyHelp = `Example:
@@ -34,7 +31,8 @@ const copyHelp = `Example:
   kraftgo topic copy orders orders --to-server backup:9092 --follow --group orders-to-backup
 
 Records keep their key, value, headers and timestamp. If TARGET does not exist, it is created with the partitions and the
-settings of SOURCE.
+settings of SOURCE, including the defaults of its cluster that decide which records are kept. If TARGET exists, and its
+retention or cleanup policy would delete records that SOURCE keeps, the copy needs --force.
 
 If both topics have the same number of partitions, records keep their partition, unless the keys in TARGET have another hash.
 Otherwise the key chooses it, by the hash of the keys in TARGET, or else in SOURCE. With --partitioner HASH, a key always
@@ -62,6 +60,7 @@ func CopyCommand() *cli.Command {
 			&cli.StringFlag{Name: "key", Usage: "only records with this key: `TEXT` or /EXPRESSION/"},
 			&cli.StringFlag{Name: "value", Usage: "only records whose value contains `TEXT`, or matches /EXPRESSION/"},
 			cmdline.RepeatedFlag("header", "only records with the header `NAME=TEXT` or NAME=/EXPRESSION/"),
+			&cli.BoolFlag{Name: "force", Usage: "copy even if TARGET keeps fewer records than SOURCE"},
 			&cli.StringFlag{Name: "isolation", Value: "read_committed", Usage: "`LEVEL`: read_uncommitted also copies records of aborted transactions"}),
 		Action: topicCopy,
 	}
@@ -164,14 +163,9 @@ func newCopySink(ctx context.Context, c *cli.Context, from *connection.Session, 
 	isNew := errors.Is(err, kerr.UnknownTopicOrPartition)
 	if isNew {
 		count = len(described[0].Partitions)
-		like, lookupErr := from.Cluster.Topic(from.Ctx, source)
-		if lookupErr != nil {
-			return nil, lookupErr
-		}
-		var replicas string
-		if replicas, err = createLike(to, &described[0], from.Cluster.ReplicaCounts(from.Ctx, like)[source], topic); err == nil {
-			fmt.Fprintf(c.App.ErrWriter, "kraftgo: created topic %s with the partitions and settings of %s, and %s\n", topic, source, replicas)
-		}
+		err = createTarget(c, from, to, &described[0], topic)
+	} else if err == nil && !c.Bool("force") {
+		err = checkTargetKeepsRecords(c, from, to, &described[0], detail)
 	}
 	if err != nil {
 		return nil, err
@@ -222,42 +216,6 @@ const (
 	// unknownTopicRetries is how often the client asks again for a topic that was just created.
 	unknownTopicRetries = 20
 )
-
-// createLike creates a topic with the partitions, the number of replicas and the settings of another
-// one, which like and wanted describe. If the cluster has too few brokers, the topic gets as many replicas as
-// it can. createLike returns words about the replicas, for the user.
-func createLike(to *connection.Session, like *operate.TopicDescription, wanted int, topic string) (replicas string, err error) {
-	configs := map[string]*string{}
-	for _, name := range slices.Sorted(maps.Keys(like.Configs)) {
-		configs[name] = new(like.Configs[name])
-	}
-	if brokers, ok := growingReplicas(to); ok && wanted >= brokers && wanted <= 3 {
-		refusals, err := to.Cluster.CreateTopics(to.Ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: -1, Configs: configs}, topic)
-		return fmt.Sprintf("%s, which %s to 3 as brokers join", plural.Count(brokers, "replica"), plural.Pick(brokers, "grows", "grow")), cmp.Or(err, refusals[topic])
-	}
-	for count := wanted; ; count-- {
-		refusals, err := to.Cluster.CreateTopics(to.Ctx, operate.NewTopic{Partitions: int32(len(like.Partitions)), Replicas: int16(count), Configs: configs}, topic)
-		switch err = cmp.Or(err, refusals[topic]); {
-		case errors.Is(err, kerr.InvalidReplicationFactor) && count > 1:
-		case count < wanted:
-			return fmt.Sprintf("%s instead of %d, since its cluster has too few brokers", plural.Count(count, "replica"), wanted), err
-		default:
-			return plural.Count(count, "replica"), err
-		}
-	}
-}
-
-// growingReplicas returns how many replicas a topic gets that names no number, if that is fewer than
-// it gets later: the cluster has the default of three, and fewer brokers.
-func growingReplicas(s *connection.Session) (count int, ok bool) {
-	survey, err := s.Cluster.Survey(s.Ctx)
-	usable := slices.DeleteFunc(survey.Brokers, func(b *operate.Broker) bool { return b.Cordoned })
-	alive := slices.IndexFunc(usable, func(b *operate.Broker) bool { return b.State == operate.StateAlive })
-	if err != nil || len(usable) >= 3 || alive < 0 {
-		return 0, false
-	}
-	return len(usable), s.Cluster.GrowsDefaultTopics(s.Ctx, usable[alive].ID)
-}
 
 // add implements [recordSink].
 func (s *copySink) add(r *kgo.Record) {
