@@ -74,7 +74,7 @@ func TestApplyToKafka(t *testing.T) {
 		writeFile(t, filepath.Join(passwords, user), "secret of "+user)
 	}
 	soon("topics: [{name: a, replicas: 1}]", 3, "+ topic a", "apply", "-", "--dry-run", "-b", plain)
-	node := startNode(t, "--set", "cluster.acls=enforced", "--set", "super.users=User:ANONYMOUS")
+	node := startNode(t, "--set", "cluster.acls=enforced", "--set", "super.users=User:ANONYMOUS", "--set", "default.replication.factor=1")
 	for _, server := range []string{plain, node.clientAddr} {
 		must(sample, 0, "made ", "apply", "-", "--password-dir", passwords, "-b", server)
 		soon("", 0, sample, "export", "-b", server)

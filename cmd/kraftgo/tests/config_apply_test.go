@@ -56,7 +56,7 @@ quotas: [{user: a, fetch: 1MB}]
 		t.Errorf("the plan is %+v, want 4 changes that are done", plan)
 	}
 	applies(t, sh, file, 0, []string{"--dry-run", "--prune"}, "nothing to change")
-	commandtest.WantTexts(t, sh.Must(t, "", "export"), "name: orders partitions: 2 replicas: 1 settings: retention.ms: 2592000000 segment.ms: 3600000")
+	commandtest.WantTexts(t, sh.Must(t, "", "export"), "name: orders partitions: 2 settings: retention.ms: 2592000000 segment.ms: 3600000")
 
 	check = staysAsItIs(t, sh)
 	for wrong, want := range map[string]string{
@@ -223,7 +223,7 @@ func TestApplySplitsLargeChanges(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	sh := commandtest.NewShell(t)
-	sh.StartWithACLs(t)
+	sh.StartNodeWithACLs(t, oneReplica)
 	var file strings.Builder
 	file.WriteString("topics:\n")
 	for i := range 1001 {

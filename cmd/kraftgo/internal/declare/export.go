@@ -67,7 +67,11 @@ func (e *exporter) readTopics(ctx context.Context) error {
 		return err
 	}
 	replicas := e.replicaCounts(ctx, details)
+	growth, _ := timed(ctx, func(ctx context.Context) (operate.Growth, error) { return e.cluster.FindGrowth(ctx), nil })
 	for _, t := range details {
+		if growth.Covers(replicas[t.Topic]) {
+			replicas[t.Topic] = 0 // a number would keep the topic from growing
+		}
 		e.state.topics = append(e.state.topics, topic{name: t.Topic, partitions: count{n: len(t.Partitions)}, replicas: count{n: replicas[t.Topic]}, settings: settings[t.Topic]})
 	}
 	return e.findHiddenTopics(ctx, visible)

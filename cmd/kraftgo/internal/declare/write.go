@@ -31,7 +31,7 @@ type Document struct {
 type topicEntry struct {
 	Name       name             `json:"name" yaml:"name"`
 	Partitions int              `json:"partitions" yaml:"partitions"`
-	Replicas   int              `json:"replicas" yaml:"replicas"`
+	Replicas   int              `json:"replicas,omitempty" yaml:"replicas,omitempty"`
 	Settings   map[name]literal `json:"settings,omitempty" yaml:"settings,omitempty"`
 }
 
