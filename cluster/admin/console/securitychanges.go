@@ -197,6 +197,9 @@ func planGrant(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	if words.Deny {
 		c.confirm = get("who")
 	}
+	if syntax.CheckDenies(list...) != nil {
+		c.Command += " --force" // here, the confirmation after the warning stands for it
+	}
 	return c, err
 }
 

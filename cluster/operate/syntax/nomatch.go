@@ -118,3 +118,13 @@ func QuotaWarnings(entity operate.QuotaEntity) (warnings []string) {
 	}
 	return warnings
 }
+
+// CheckDenies refuses a DENY that is written so that it misses what it seems to name. Its author would take
+// the resource for protected.
+func CheckDenies(list ...operate.ACL) error {
+	denies := slices.DeleteFunc(slices.Clone(list), func(a operate.ACL) bool { return !a.Deny })
+	if warnings := ACLWarnings(operate.ACLSettings{}, denies...); len(warnings) > 0 {
+		return fmt.Errorf("%s. Correct it, or add it as it is with --force", warnings[0])
+	}
+	return nil
+}

@@ -7,7 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
-func TestRulesThatCannotMatchAreAcceptedWithOneWarning(t *testing.T) {
+func TestRulesThatCannotMatchAreRefusedOrGetOneWarning(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, map[string]string{"cluster.acls": "enforced", "super.users": "User:ANONYMOUS;User:root"})
@@ -27,10 +27,23 @@ func TestRulesThatCannotMatchAreAcceptedWithOneWarning(t *testing.T) {
 		"quota set --user User:ann --fetch 1MB":           "without a type",
 		"quota set --user ann --fetch 1MB":                "",
 	} {
+		if strings.Contains(line, "--deny") && want != "" && want != "super user" && want != "the brokers have no" {
+			before := sh.Must(t, "", "acl", "list")
+			sh.Fails(t, 1, want, strings.Fields(line)...)
+			if after := sh.Must(t, "", "acl", "list"); after != before {
+				t.Errorf("%s has left the ACLs\n%s\nwant none added", line, after)
+			}
+			line += " --force"
+		}
 		_, notes, code := sh.Run("", strings.Fields(line)...)
 		if code != 0 || !strings.Contains(notes, want) || strings.Count(notes, "warning: ") != min(len(want), 1) {
 			t.Errorf("%s: got exit %d and %q, want 0 and %q", line, code, notes, want)
 		}
 	}
 	sh.Ends(t, 0, "", "apply "+commandtest.WriteFile(t, "quotas: [{clientId: app-*, fetch: 1MB}]"), "no wildcards")
+	const hole = "acls: [{user: bob, deny: [read, write], topic: '*.secret'}]"
+	sh.Ends(t, 2, hole, "apply -", "nothing was changed", "--force")
+	sh.Ends(t, 3, hole, "apply - --dry-run", "--force")
+	sh.Ends(t, 0, hole, "apply - --force", "made 2 changes")
+	sh.Ends(t, 0, hole, "apply -", "can never match", "nothing to change")
 }

@@ -46,7 +46,7 @@ func ACLCommand() *cli.Command {
 			{
 				Name: "grant", Usage: "add ACLs that allow or deny a user an operation", UsageText: "kraftgo acl grant WHO WHAT RESOURCE [NAME] [flags]",
 				Description: cmdline.Example("  kraftgo acl grant alice produce topic orders\n  kraftgo acl grant billing consume topic 'orders-*' --group billing\n  kraftgo acl grant bob describe,alter-configs cluster\n  kraftgo acl grant '*' write topic audit --deny --host 10.0.0.0/8") + aclWordsHelp,
-				Flags:       grantFlags(),
+				Flags:       append(grantFlags(), &cli.BoolFlag{Name: "force", Usage: "add a DENY even if it does not match what it seems to name"}),
 				Action:      aclGrant,
 			},
 			{
@@ -100,6 +100,9 @@ func aclArguments(c *cli.Context) ([]string, error) {
 
 func aclGrant(c *cli.Context) error {
 	list, err := readACLs(c)
+	if err == nil && !c.Bool("force") {
+		err = syntax.CheckDenies(list...)
+	}
 	if err != nil {
 		return err
 	}

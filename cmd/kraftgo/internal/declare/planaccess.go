@@ -71,6 +71,7 @@ func (p *planner) planACLs(g *guard) {
 		}
 		if !exists[a.ACL] && !isWanted[a.ACL] {
 			p.checkHost(a)
+			p.checkDeny(a)
 			added = append(added, a)
 		}
 		isWanted[a.ACL] = true
@@ -169,6 +170,15 @@ func (p *planner) reportGuess(g *guard, principal string) {
 func (p *planner) checkHost(a acl) {
 	if !syntax.HasValidHost(a.ACL) {
 		p.plan.Refusals.addOnce(problemf(a.at, "host %s: want an IP address or a network such as 10.0.0.0/8; brokers know no names of hosts", a.Host))
+	}
+}
+
+// checkDeny refuses a new DENY that misses what it seems to name, unless Force allows it.
+func (p *planner) checkDeny(a acl) {
+	if err := syntax.CheckDenies(a.ACL); err != nil && !p.Force && syntax.HasValidHost(a.ACL) { // checkHost has that case
+		before := len(p.plan.Refusals)
+		p.plan.Refusals.addOnce(problemf(a.at, "%v", err))
+		p.plan.losses += len(p.plan.Refusals) - before
 	}
 }
 
