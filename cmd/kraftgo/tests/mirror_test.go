@@ -117,7 +117,7 @@ func TestACutOverPromisesNoExactPlaceToAShareGroupThatMayRepeatRecords(t *testin
 		"group billing goes on where it has stopped", "group workers goes on here; read", "not carried: group workers: it gets the offsets 1 to 2")
 }
 
-func TestAListOfTopicsWithCommasGetsAWarning(t *testing.T) {
+func TestAListOfTopicsWithCommasIsRefused(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	source := startSource(t, sh)
@@ -127,8 +127,8 @@ func TestAListOfTopicsWithCommasGetsAWarning(t *testing.T) {
 		"--exclude orders|logs": "", "--topics o{1,2}rders": "", "--topics [a,o]rders": "", "--groups a,b": "",
 	} {
 		_, stderr, code := sh.Run("", append(strings.Fields("mirror create old --dry-run "+flags), "--from", source.Client())...)
-		if code != 0 || strings.Contains(stderr, "matches no topic") != (want != "") || !strings.Contains(stderr, want) {
-			t.Errorf("%s: got exit %d and %q, want 0 and a warning only with the expression %q", flags, code, stderr, want)
+		if code != min(len(want), 1) || strings.Contains(stderr, "matches no topic") != (want != "") || !strings.Contains(stderr, want) {
+			t.Errorf("%s: got exit %d and %q, want a refusal only with the expression %q", flags, code, stderr, want)
 		}
 	}
 }
@@ -318,7 +318,7 @@ func TestAMirrorWithoutTopicsIsNotCutOver(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	source := startSource(t, sh)
 	sh.StartBroker(t, nil)
-	commandtest.WantTexts(t, sh.Must(t, "", "mirror", "create", "old", "--from", source.Client(), "--topics", "orders,state"), "--topics is a regular expression")
+	commandtest.WantTexts(t, sh.Must(t, "", "mirror", "create", "old", "--from", source.Client(), "--topics", "orders*state"), "--topics is a regular expression")
 	sh.Fails(t, 2, "has no topics", "mirror", "cutover", "old", "--quiet", "100ms")
 	sh.Must(t, "", "mirror", "alter", "old", "--topics", "orders|state")
 	commandtest.WantTexts(t, sh.Must(t, "", "mirror", "cutover", "old", "--quiet", "100ms"), "topic orders is writable")

@@ -186,7 +186,7 @@ func applyMirrorFlags(c *cli.Context, o *operate.MirrorOptions) (err error) {
 			return fmt.Errorf("--%s: %w; want a regular expression, such as 'orders|shop-.*'", flag, err)
 		}
 		if (flag == "topics" || flag == "exclude") && listOfNames.MatchString(*option) {
-			output.PrintNote(c, "warning: --%s matches no topic, since no name has a comma; it is a regular expression, such as %s",
+			return fmt.Errorf("--%s matches no topic, since no name has a comma; it is a regular expression, such as %s",
 				flag, escape.Word(strings.NewReplacer(",", "|", " ", "").Replace(*option)))
 		}
 	}
