@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 )
@@ -133,7 +134,7 @@ func (s *keySample) add(r *kgo.Record) {
 		return
 	}
 	hasSchemaHeader := slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == schemas.KeySchemaHeader })
-	s.hasSchemas = s.hasSchemas || hasSchemaHeader || len(r.Key) >= 5 && r.Key[0] == 0
+	s.hasSchemas = s.hasSchemas || hasSchemaHeader || records.BeginsWithSchemaID(r.Key)
 	entry := sampleEntry{hashKey(r.Key), r.Partition, r.Value == nil}
 	if !s.seen[entry] {
 		s.seen[entry] = true

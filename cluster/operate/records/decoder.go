@@ -2,6 +2,7 @@ package records
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -86,4 +87,10 @@ func (s *Decoder) noteOnce(reason schemas.Reason, text string) {
 		s.noted[reason] = true
 		s.note(text)
 	}
+}
+
+// BeginsWithSchemaID reports whether data has a zero byte and an id at its start. No schema has the
+// id 0, with which the counts of Kafka Streams and other small longs begin.
+func BeginsWithSchemaID(data []byte) bool {
+	return len(data) >= 5 && data[0] == 0 && binary.BigEndian.Uint32(data[1:]) != 0
 }

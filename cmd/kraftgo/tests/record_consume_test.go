@@ -66,7 +66,7 @@ func TestDoubtfulResultsGetANoteAndStayAsTheyAre(t *testing.T) {
 	}{
 		{"--until offset:2", avro + avro, "--decode prints", 1},
 		{"--last 2", long + event, "--decode prints", 0},
-		{"--until end --where ts>-1h", event, "ts > -1h compares texts", 1},
+		{"--from offset:2 --until end --where ts>-1h", event, "ts > -1h compares texts", 1},
 	} {
 		stdout, stderr, code := sh.Run("", strings.Fields("consume t "+c.flags)...)
 		if code != 0 || stdout != c.stdout || strings.Count(stderr, c.note) != c.count {

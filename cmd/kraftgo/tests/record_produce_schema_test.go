@@ -66,7 +66,7 @@ func testEncodeRefuses(t *testing.T, sh *commandtest.Shell, node *kraftgotest.No
 	sh.Ends(t, 1, "{\"id\":1}\n{\"id\":1,}", "produce orders --encode", "line 2: the value does not fit version 2 of subject orders-value: column 9")
 	sh.Ends(t, 1, "{\n\"id\": 1\n}\n", "produce orders --encode", "Each record is one line")
 	sh.Ends(t, 1, "id\nseven\n", "produce orders --encode --input csv", "--json-column")
-	sh.Ends(t, 0, "", "consume orders --until end --where id=7", "only with --decode", "neither JSON nor decoded")
+	sh.Ends(t, 1, "", "consume orders --until end --where id=7", "may not be all matches", "only with --decode", "neither JSON nor decoded")
 	sh.Ends(t, 0, "", "consume orders --last 1 --decode --where ID=7", "Did you mean id?")
 	sh.Ends(t, 2, "", "produce plain --encode", "has no subject plain-value")
 	sh.Ends(t, 2, "", "produce bills --message Order", "no message Order")

@@ -149,11 +149,12 @@ type consumeRun struct {
 	leaderless []string       // the other partitions of the run, as TOPIC-PARTITION
 	wantsAll   bool           // with --until, read nothing if a partition has no leader
 
-	ends        *endOffsets // nil without --until and --last
-	printed     int         // records
-	interrupted bool        // by a signal
-	progress    searchProgress
-	assigned    atomic.Bool // the group has assigned partitions to this member
+	ends          *endOffsets // nil without --until and --last
+	printed       int         // records
+	lacksDecoding bool        // --where has passed over values that have a schema
+	interrupted   bool        // by a signal
+	progress      searchProgress
+	assigned      atomic.Bool // the group has assigned partitions to this member
 }
 
 func consume(c *cli.Context) error {
@@ -267,8 +268,12 @@ func (r *consumeRun) do(c *cli.Context) error {
 	}
 	r.noteSurvey(c)
 	fmt.Fprintln(c.App.ErrWriter, plural.Count(r.printed, "record"))
-	if incomplete && !r.interrupted && (r.limit == 0 || r.printed < r.limit) {
+	switch {
+	case r.interrupted || r.limit > 0 && r.printed == r.limit:
+	case incomplete:
 		return exit.Refuse("these are not all records, since partitions have no leader")
+	case r.lacksDecoding:
+		return errors.New("these may not be all matches: add --decode, so that --where sees the fields of values with a schema")
 	}
 	return nil
 }
@@ -285,6 +290,7 @@ func newConsumeRun(c *cli.Context, topics []string, now time.Time) (*consumeRun,
 	var err error
 	if c.IsSet("where") {
 		run.noteSchemas = sync.OnceFunc(func() {
+			run.lacksDecoding = true
 			output.PrintNote(c, "note: values seem to have a schema, and --where sees their fields only with --decode")
 		})
 	}

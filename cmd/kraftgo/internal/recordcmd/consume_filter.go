@@ -69,7 +69,7 @@ func readWhere(c *cli.Context) (all fields.Filter, _ error) {
 // matches reports whether a record passes the filter, and keeps track of why it may not.
 func (r *consumeRun) matches(record *kgo.Record) bool {
 	r.survey.Add(record.Value)
-	if r.noteSchemas != nil && r.schemas == nil && len(record.Value) >= 5 && record.Value[0] == 0 {
+	if r.noteSchemas != nil && r.schemas == nil && records.BeginsWithSchemaID(record.Value) {
 		r.noteSchemas()
 	}
 	return r.filter.Matches(record)

@@ -1,7 +1,6 @@
 package recordcmd
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/http"
@@ -83,15 +82,9 @@ func withDecodeHint(c *cli.Context, format records.Format) records.Format {
 		return h.Key == schemas.KeySchemaHeader || h.Key == schemas.ValueSchemaHeader
 	}
 	return func(dst []byte, r *kgo.Record) []byte {
-		if beginsWithSchemaID(r.Value) || beginsWithSchemaID(r.Key) || slices.ContainsFunc(r.Headers, isSchemaHeader) {
+		if records.BeginsWithSchemaID(r.Value) || records.BeginsWithSchemaID(r.Key) || slices.ContainsFunc(r.Headers, isSchemaHeader) {
 			hint()
 		}
 		return format(dst, r)
 	}
-}
-
-// beginsWithSchemaID reports whether data has a zero byte and an id at its start. No schema has the
-// id 0, with which the counts of Kafka Streams and other small longs begin.
-func beginsWithSchemaID(data []byte) bool {
-	return len(data) >= 5 && data[0] == 0 && binary.BigEndian.Uint32(data[1:]) != 0
 }
