@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// oracleLacks has the versions that kmsg v1.15.0 cannot read or write as Kafka does, with the
+// oracleLacks has the versions that kmsg v1.15.3 cannot read or write as Kafka does, with the
 // reason. kmsg is the oracle of these tests: an independent implementation of the protocol. For the
 // versions that it lacks, kafka_test.go compares this package with bytes from Kafka itself.
 var oracleLacks = map[string]string{

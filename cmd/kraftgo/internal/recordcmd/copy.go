@@ -209,9 +209,7 @@ func (s *copySink) close() {
 }
 
 const (
-	// copyTimeout is how long the copy waits while nothing is acknowledged. The client library has
-	// a time limit too, but it counts from the timestamp of a record. The copies have the
-	// timestamps of the original records, so old records would be over that limit at once.
+	// copyTimeout is how long the copy waits while nothing is acknowledged.
 	copyTimeout = time.Minute
 	// unknownTopicRetries is how often the client asks again for a topic that was just created.
 	unknownTopicRetries = 20
