@@ -16,8 +16,8 @@ type AllSyncer interface {
 }
 
 // NewAllSyncer returns an AllSyncer for the file system that contains the directory dir. It returns
-// nil if there is no call that syncs this whole file system and reports failed writes, as in Linux
-// before 5.8. SyncAll returns an error if a write has failed since the AllSyncer was created.
+// nil unless one call is known to sync everything in dir and to report failed writes
+// ([platform.HasSyncFS]). SyncAll returns an error if a write has failed since the AllSyncer was created.
 func NewAllSyncer(fsys FS, dir string) AllSyncer {
 	if f, ok := fsys.(interface{ allSyncer(string) AllSyncer }); ok {
 		return f.allSyncer(dir)
@@ -86,9 +86,8 @@ func (f *deferredSyncFile) dropCache() { DropCache(f.File) }
 // osAllSyncer calls syncfs(2).
 type osAllSyncer struct{ dir *os.File }
 
-// allSyncer returns nil if syncfs does not report failed writes, as in Linux before 5.8.
 func (osFS) allSyncer(dir string) AllSyncer {
-	if !platform.HasSyncFS() {
+	if !platform.HasSyncFS(dir) {
 		return nil
 	}
 	f, err := openOSFile(dir, os.O_RDONLY, 0)

@@ -4,8 +4,6 @@ package platform
 
 import (
 	"os"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -38,27 +36,6 @@ func SyncData(f *os.File, fd int) error {
 func WriteSync(fd int, b []byte, at int64) (int, error) {
 	return unix.Pwritev2(fd, [][]byte{b}, at, unix.RWF_DSYNC)
 }
-
-// HasSyncFS reports whether SyncFS exists and reports failed writes.
-func HasSyncFS() bool {
-	var name unix.Utsname
-	return unix.Uname(&name) == nil && reportsFailedWrites(unix.ByteSliceToString(name.Release[:]))
-}
-
-// reportsFailedWrites reports whether syncfs returns an error after a failed write in this release
-// of Linux.
-func reportsFailedWrites(release string) bool {
-	parts := strings.SplitN(release, ".", 3)
-	if len(parts) < 2 {
-		return false
-	}
-	major, err1 := strconv.Atoi(parts[0])
-	minor, err2 := strconv.Atoi(strings.TrimRight(parts[1], "-+abcdefghijklmnopqrstuvwxyz"))
-	return err1 == nil && err2 == nil && (major > 5 || major == 5 && minor >= 8)
-}
-
-// SyncFS makes the whole file system of a file durable.
-func SyncFS(fd int) error { return unix.Syncfs(fd) }
 
 // Allocate gives a range of a file its blocks without writing them.
 func Allocate(fd int, from, bytes int64) error { return unix.Fallocate(fd, 0, from, bytes) }

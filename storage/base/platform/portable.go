@@ -25,7 +25,7 @@ func SyncData(f *os.File, _ int) error { return f.Sync() }
 func WriteSync(int, []byte, int64) (int, error) { return 0, syscall.ENOSYS }
 
 // HasSyncFS returns false, and the caller syncs each file and directory.
-func HasSyncFS() bool { return false }
+func HasSyncFS(string) bool { return false }
 
 // SyncFS fails.
 func SyncFS(int) error { return syscall.ENOSYS }
