@@ -136,6 +136,8 @@ func (l *Log) SetOptions(o Options) error {
 	}
 	l.mu.Lock()
 	previous := l.mu.options
+	// Producers outlive their records, so an empty log may still have some to forget.
+	isEmpty := l.Size() == 0 && len(l.mu.producers.states) == 0
 	mustSync := previous.Replicated && !o.Replicated && l.syncer.dirty
 	l.mu.options = o
 	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
@@ -144,7 +146,7 @@ func (l *Log) SetOptions(o Options) error {
 		err = l.Tiers().markLocked()
 	}
 	l.mu.Unlock()
-	if l.config.OnRetention != nil && l.Size() > 0 && (previous.RetentionAge != o.RetentionAge || previous.RetentionBytes != o.RetentionBytes || previous.KeepOld != o.KeepOld || previous.ProducerIDExpiration != o.ProducerIDExpiration) {
+	if l.config.OnRetention != nil && !isEmpty && (previous.RetentionAge != o.RetentionAge || previous.RetentionBytes != o.RetentionBytes || previous.KeepOld != o.KeepOld || previous.ProducerIDExpiration != o.ProducerIDExpiration) {
 		l.config.OnRetention()
 	}
 	if mustSync {

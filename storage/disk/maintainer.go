@@ -121,6 +121,19 @@ func (d *Disk) markDirty(r *replica) {
 	}
 }
 
+// rescheduleRetention is called when a log's records or producers may expire earlier than its
+// maintenance is scheduled. markDirty alone schedules nothing for a log that is dirty already.
+func (d *Disk) rescheduleRetention(r *replica) {
+	d.markDirty(r)
+	m := &d.maintainer
+	m.mu.Lock()
+	wakesEarlier := m.scheduleLocked(r, d.options.Now().Add(d.intervals().firstCheck()))
+	m.mu.Unlock()
+	if wakesEarlier {
+		m.wakeUp()
+	}
+}
+
 // The checkpoint of a log takes about ten I/Os, in which a cloud disk could write 400 KiB of records. The default
 // of Options.CheckpointBytes is ten times as much for each of usualCheckpointLogs. With more logs, a checkpoint
 // waits for more bytes, but only up to maxCheckpointLogs, since a recovery reads these bytes.

@@ -325,7 +325,7 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 			Tier: storage.TierMark{IsSet: slot.HasTier, Start: slot.TierStart},
 		},
 		WAL: d.wal, Keeper: r.keeper, Schedule: d.options.Schedule, OnFault: d.markFailed, Now: d.options.Now, AgreedTime: d.options.AgreedTime,
-		OnDirty: func() { d.markDirty(r) }, OnRetention: func() { d.markDirty(r) }, OnAppended: d.countAppended,
+		OnDirty: func() { d.markDirty(r) }, OnRetention: func() { d.rescheduleRetention(r) }, OnAppended: d.countAppended,
 		CheckRoom: d.options.Room.CheckCheckpoint, KeepTierMark: r.keeper.keepTierMark, AddsChecksums: d.options.AddsChecksums,
 	}
 	// Older versions store the start after retention only with a checkpoint. None of them opens a

@@ -146,6 +146,47 @@ func TestProducersExpireWithinTheirOwnInterval(t *testing.T) {
 	}
 }
 
+func TestALoweredExpirationReachesDirtyAndEmptyLogs(t *testing.T) {
+	for name, isEmptied := range map[string]bool{"dirty": false, "empty": true} {
+		options := storage.Options{RetentionAge: time.Hour, ProducerIDExpiration: 24 * time.Hour}
+		k := newClockDisk(t, options, func(o *Options) { o.RetentionInterval, o.ProducersInterval = 5*time.Minute, time.Second })
+		l := k.Log(firstReplica.Key())
+		b := oneBatch()
+		binary.BigEndian.PutUint64(b[43:], 7) // the producer id
+		batch.Header(b).SetCRC()
+		if _, code, err := l.AppendAsLeader(storage.Append{Batches: b}); code != 0 || err != nil {
+			t.Fatalf("AppendAsLeader returned %v, %v; want success", code, err)
+		}
+		k.advance(5 * time.Second)
+		if isEmptied {
+			k.advance(2 * time.Hour)
+		}
+		if (l.Size() == 0) != isEmptied || len(l.ActiveProducers()) != 1 {
+			t.Fatalf("%s: the log has %d bytes and %d producers before the change", name, l.Size(), len(l.ActiveProducers()))
+		}
+		options.ProducerIDExpiration = time.Second
+		if err := l.SetOptions(options); err != nil {
+			t.Fatal(err)
+		}
+		k.advance(3 * time.Second)
+		if n := len(l.ActiveProducers()); n != 0 {
+			t.Errorf("%s: %d producers 3 s after their expiration was lowered to 1 s, want none", name, n)
+		}
+	}
+}
+
+func TestALoweredRetentionReachesADirtyLog(t *testing.T) {
+	k := newClockDisk(t, storage.Options{KeepOld: true}, func(o *Options) { o.RetentionInterval = time.Second })
+	l := appendTo(t, k.Disk, firstReplica, 3)
+	k.advance(5 * time.Second)
+	if err := l.SetOptions(storage.Options{RetentionAge: time.Second}); err != nil {
+		t.Fatal(err)
+	}
+	if k.advance(3 * time.Second); l.Start() != 3 {
+		t.Errorf("log start is %d three seconds after the retention was lowered to one, want 3", l.Start())
+	}
+}
+
 // An incomplete copy may have only expired records so far, although its source's segment has newer
 // ones. If retention deleted them, the move would begin again and again.
 func TestRetentionLeavesACopyAlone(t *testing.T) {
