@@ -271,6 +271,7 @@ func (l *Log) writeLocked(batches []byte, end wire.Offset, held bool, epochs []w
 		}
 		return l.failUnlessFull(err)
 	}
+	s.fresh.noteAppend(position)
 	if position == 0 {
 		s.firstBatchMaxTimestamp, s.begunAt = head.MaxTimestamp(), l.config.Now()
 	}

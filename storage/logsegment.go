@@ -19,6 +19,7 @@ type logSegment struct {
 	// replaced means that another segment has taken the place of this one in the log. Readers look
 	// for the records there, if they can no longer read this one.
 	replaced atomic.Bool
+	fresh    freshBytes
 
 	// The fields from here on are guarded by Log.mu.
 

@@ -23,6 +23,7 @@ import (
 type Slice struct {
 	found    segment.Range
 	hasLater bool // later segments have more batches: see Left
+	origin   sliceOrigin
 }
 
 // Len returns the number of bytes in the range.
@@ -40,11 +41,11 @@ func (s *Slice) End() wire.Offset { return s.found.End }
 // batches below upTo.
 func (s *Slice) Left() (bytes int64, later bool) { return s.found.OmittedBytes, s.hasLater }
 
-// Part returns the bytes between two positions, which must be those of batches, as a slice of its own. The
-// caller releases both slices.
+// Part returns the bytes between two positions, which must be those of batches, as a slice of its own. It
+// has the End of s. The caller releases both slices.
 func (s *Slice) Part(from, to int64) Slice {
 	s.found.File.Acquire() // cannot fail, since s uses the file
-	return Slice{found: segment.Range{File: s.found.File, Position: s.found.Position + from, Size: to - from}}
+	return Slice{found: segment.Range{File: s.found.File, Position: s.found.Position + from, Size: to - from, End: s.found.End}, origin: s.origin}
 }
 
 // ReadInto copies the start of the range to dst, as many bytes as fit, and returns their number.
@@ -222,7 +223,7 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 		// If the segment has the batch, but the batch does not fit, the slice is empty.
 		if r.Size > 0 || r.HasBatch {
 			readAhead(r)
-			return Slice{r, i+1 < len(segments) && segments[i+1].Base < upTo}, wire.ErrNone, nil
+			return Slice{r, i+1 < len(segments) && segments[i+1].Base < upTo, sliceOrigin{l, s, from}}, wire.ErrNone, nil
 		}
 	}
 	return Slice{}, wire.ErrNone, nil

@@ -107,7 +107,7 @@ func (v Tiers) readTier(q *Request) (_ Part, isDone bool, err error) {
 		}
 		return Part{Pending: r.Pending}, !isGap, nil
 	}
-	p := Part{Slice: Slice{r.Range, r.End < q.UpTo}, Aborted: r.Aborted}
+	p := Part{Slice: Slice{r.Range, r.End < q.UpTo, sliceOrigin{log: l, from: q.From}}, Aborted: r.Aborted}
 	if r.MayLackAborted {
 		later, err := l.AbortedTransactions(t.End, r.End)
 		if isCurrent := l.tier.Load() == t; err != nil || !isCurrent {

@@ -67,7 +67,14 @@ type File struct {
 	recent     atomic.Bool // used since the clock's hand last passed
 	ringNumber int         // index in FileCache.mu.ring plus 1; 0: the file is not in it. Guarded by FileCache.mu.
 	inode      *inode      // nil: the cache has no CloseRemoved
+	isDamaged  atomic.Bool
 }
+
+// MarkDamaged records that a reader has found wrong bytes in a file that is only a cached copy.
+func (f *File) MarkDamaged() { f.isDamaged.Store(true) }
+
+// IsDamaged reports whether MarkDamaged was called. The owner of the file then replaces it.
+func (f *File) IsDamaged() bool { return f.isDamaged.Load() }
 
 // Acquire adds the caller as a user. It returns false if the file is already closed.
 func (f *File) Acquire() bool {

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"io"
 
+	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
@@ -12,8 +13,8 @@ import (
 // is verified. No checksum covers the length, so a flipped bit can make it that of a whole segment.
 const maxTrustedBytes = 4 << 20
 
-// checkedFrom is the first byte of a batch that its checksum covers.
-const checkedFrom = 21
+// CheckedFrom is the first byte of a batch that its checksum covers.
+const CheckedFrom = 21
 
 // checkLongBatch verifies the checksum of a batch in pieces, if its header claims more than
 // maxTrustedBytes. The error wraps ErrCorrupt if it is wrong.
@@ -22,7 +23,7 @@ func checkLongBatch(f io.ReaderAt, position int64, h batch.Header) error {
 		return nil
 	}
 	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	if _, err := io.CopyBuffer(sum, io.NewSectionReader(f, position+checkedFrom, int64(h.Size()-checkedFrom)), make([]byte, 256<<10)); err != nil {
+	if _, err := io.CopyBuffer(sum, io.NewSectionReader(f, position+CheckedFrom, int64(h.Size()-CheckedFrom)), make([]byte, 256<<10)); err != nil {
 		return err
 	}
 	if sum.Sum32() != h.CRC() {
@@ -59,4 +60,31 @@ func ReadBatch(f io.ReaderAt, position, size int64) (batch.Header, error) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return b, nil
+}
+
+// VerifyBatchBefore verifies the last batch that claims to end at or below an offset. A read from that
+// offset passes over it by its header alone. If the length or the last offset in the header is wrong,
+// the read takes the records that it has missed for a gap. The error wraps ErrCorrupt then.
+func (s *Segment) VerifyBatchBefore(o wire.Offset) error {
+	from, err := s.StartBeforeOffset(o)
+	if err != nil {
+		return err
+	}
+	f, err := s.OpenLog()
+	if err != nil {
+		return err
+	}
+	defer f.Release()
+	last := int64(-1)
+	end, err := s.Walk(f, from, s.Size(), func(h batch.Header, position int64) bool {
+		if h.NextOffset() > o {
+			return false
+		}
+		last = position
+		return true
+	})
+	if err == nil && last >= 0 {
+		_, err = ReadBatch(f, last, end-last)
+	}
+	return err
 }

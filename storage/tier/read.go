@@ -74,6 +74,9 @@ func (r *Reader) read(t *storage.Tier, q storage.Request) (part storage.RemotePa
 	}
 	f := held.file
 	part.Range, err = f.read(q.From, q.UpTo, p.To, q.MaxBytes, q.MinOneBatch)
+	if err != nil {
+		f.MarkDamaged() // the piece was intact when it was downloaded
+	}
 	if err == nil && part.Size > 0 && q.IsCommitted {
 		err = r.addAborted(&part, t, p, held.index, q.From)
 	}

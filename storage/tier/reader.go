@@ -254,6 +254,9 @@ func (r *Reader) downloadIndex(b *bucket.Bucket, p bucket.Piece) (content, error
 func (r *Reader) piece(p bucket.Piece) (*entry, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if e := r.pieces.find(key{ref: p.Ref}); e != nil && e.file != nil && e.file.IsDamaged() {
+		r.pieces.remove(e)
+	}
 	e, err := r.objectLocked(r.pieces, p, p.Ref.Size, r.downloadPiece)
 	if err == nil {
 		e.file.Acquire()

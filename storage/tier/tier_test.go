@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
@@ -191,6 +192,7 @@ func (w *world) committed(log *storage.Log, from wire.Offset) (offsets []wire.Of
 			w.Fatalf("read at %d: %v %v", from, code, err)
 		}
 		rest := make([]byte, part.Slice.Len())
+		must(0, part.Slice.Verify())
 		must(part.Slice.ReadInto(rest))
 		part.Slice.Release()
 		for all = append(all, rest...); len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
@@ -265,6 +267,54 @@ func TestALogWithATierReadsLikeItsTwin(t *testing.T) {
 				t.Errorf("the log had a tier in %d comparisons, want at least 10", tiers)
 			}
 		})
+	}
+}
+
+// fileKeeper remembers the file that was created last, since a cached piece has no name.
+type fileKeeper struct {
+	vfs.FS
+	last atomic.Pointer[vfs.File]
+}
+
+func (k *fileKeeper) Create(name string) (vfs.File, error) {
+	f, err := k.FS.Create(name)
+	k.last.Store(&f)
+	return f, err
+}
+
+func TestACorruptCachedPieceIsDownloadedAgain(t *testing.T) {
+	w, files := newWorld(t, 2), &fileKeeper{FS: vfs.NewMem()}
+	for deadline := wait.NewDeadline(t); w.log.LocalStart() < 100; {
+		deadline.Check("the local log starts at %d, want 100", w.log.LocalStart())
+		w.append()
+		w.upload()
+		w.moveToTier()
+	}
+	must(0, files.Mkdir("/cache"))
+	reader := tier.NewReader(t.Context(), tier.Options{Bucket: func() (*bucket.Bucket, error) { return w.bucket, nil }, FS: files, Dir: "/cache", Log: slog.New(slog.DiscardHandler)})
+	reader.SetLimits(1 << 30)
+	w.log.Tiers().SetRemote(reader)
+	pieces := must(w.bucket.Pieces(t.Context(), &w.chain))
+	from := pieces[0].From + 1 // not the first offset, or further pieces would be read ahead
+	read := func() storage.Slice {
+		part, _, err := w.log.Tiers().AwaitAny(t.Context(), storage.Request{From: from, UpTo: w.log.End(), MaxBytes: 1, MinOneBatch: true})
+		must(0, err)
+		return part.Slice
+	}
+	slice := read()
+	intact := must(slice.ReadBatch())
+	cached := *files.last.Load()
+	content := make([]byte, must(cached.Size()))
+	must(cached.ReadAt(content, 0))
+	at := bytes.Index(content, intact) + len(intact) - 1
+	must(cached.WriteAt([]byte{content[at] ^ 1}, int64(at)))
+	if err := slice.Verify(); !errors.Is(err, storage.ErrRemote) {
+		t.Fatalf("Verify of a corrupt cached piece returned %v, want ErrRemote", err)
+	}
+	slice = read()
+	defer slice.Release()
+	if err := slice.Verify(); err != nil {
+		t.Errorf("the next read fails too: %v; want a new download", err)
 	}
 }
 

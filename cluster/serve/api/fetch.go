@@ -377,12 +377,7 @@ func (f *fetch) readTarget(o *fetched, t *replica.FetchTarget) {
 	}
 	slice, code, err := f.readRecords(o, t, maxBytes, limit, minOneBatch)
 	if err != nil {
-		if o.code = f.checkServing(p, t.LeaderEpoch); o.code != wire.ErrNone {
-			return // meanwhile the replica was removed, its disk failed, or it stopped serving this fetch
-		}
-		p.Traffic().FailedFetches.Add(1)
-		f.broker.recordReadFailure("read", p, t.Offset, err)
-		o.code = wire.ErrKafkaStorageError
+		f.failRead(o, t, err)
 		return
 	}
 	if o.code = code; code != wire.ErrNone {
@@ -402,6 +397,17 @@ func (f *fetch) readTarget(o *fetched, t *replica.FetchTarget) {
 	if f.bucket != nil && t.Offset+wire.Offset(o.offsetCount) < limit {
 		f.bucket.isBehind = true
 	}
+}
+
+// failRead sets the error code of a target whose log could not be read.
+func (f *fetch) failRead(o *fetched, t *replica.FetchTarget, err error) {
+	p := o.partition
+	if o.code = f.checkServing(p, t.LeaderEpoch); o.code != wire.ErrNone {
+		return // meanwhile the replica was removed, its disk failed, or it stopped serving this fetch
+	}
+	p.Traffic().FailedFetches.Add(1)
+	f.broker.recordReadFailure("read", p, t.Offset, err)
+	o.code = wire.ErrKafkaStorageError
 }
 
 // compareEpochs compares the position of a target with the log.

@@ -20,6 +20,9 @@ func (f *fetch) reply() {
 	if f.throttledBytes > 0 {
 		f.broker.Partitions.SendThrottle().Spend(f.throttledBytes)
 	}
+	if f.follower == wire.NoBroker { // followers verify what they get
+		f.verifyRecords()
+	}
 	if f.version < firstVersionOfFormat2 {
 		for i := range f.results {
 			if f.results[i].size > 0 {
@@ -58,6 +61,25 @@ func (f *fetch) reply() {
 		return
 	}
 	f.replyDirectly(w.pieces, w.buffer)
+}
+
+// verifyRecords ends the records of each result before the first corrupt batch. A result that would
+// begin with one gets a retriable error, and the segment is repaired. This is not a part of the read,
+// which a waiting fetch repeats with each new record.
+func (f *fetch) verifyRecords() {
+	for i := range f.results {
+		o, t := &f.results[i], &f.targets[i].FetchTarget
+		if o.size == 0 {
+			continue
+		}
+		err := o.slice.Verify()
+		f.bytes -= o.size - o.slice.Len()
+		o.size, o.offsetCount = o.slice.Len(), int64(o.slice.End()-t.Offset)
+		if err != nil {
+			o.aborted = nil
+			f.failRead(o, t, err)
+		}
+	}
 }
 
 func (f *fetch) replyDirectly(pieces []listen.Piece, buffer *listen.Buffer) {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"errors"
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
@@ -15,10 +14,6 @@ const remoteWait = 500 * time.Millisecond
 // readForConsumer reads from the log's files or from its tier.
 func (f *fetch) readForConsumer(o *fetched, q storage.Request) (storage.Slice, wire.ErrorCode, error) {
 	part, code, err := o.partition.Log().Tiers().ReadAny(q)
-	if errors.Is(err, storage.ErrRemote) { // the reader has logged it, and the disk has no fault
-		o.partition.Traffic().FailedFetches.Add(1)
-		return storage.Slice{}, wire.ErrKafkaStorageError, nil
-	}
 	if o.aborted, o.pending = part.Aborted, part.Pending; part.Pending != nil {
 		f.awaitsBucket = true
 	}

@@ -3,6 +3,7 @@ package shares
 import (
 	"container/list"
 	"errors"
+	"math"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,7 @@ import (
 
 // Members that share a batch get excerpts of it, so that they do not each download and decode all of it. A batch
 // is sent unchanged if its excerpt would be larger, or cannot be made: clients pass over the records that they
-// have not acquired, and notice damage themselves.
+// have not acquired.
 
 const (
 	// maxIndexedBytes limits a batch of which excerpts are made, also after its decompression.
@@ -36,6 +37,8 @@ type Part struct {
 	Excerpt batch.Header
 	// isShared says that the file has one batch, of which the member has acquired a part.
 	isShared bool
+	// index is the cached index of that batch, if the reader has not verified the file.
+	index *batch.Index
 }
 
 // Len returns the number of bytes.
@@ -54,9 +57,13 @@ func (e *exchange) makeExcerpts(t *target) {
 		}
 		h := batch.Header(key.header[:])
 		key.partition = t.ID
-		index, err := e.s.excerpts.indexOf(key, &p.File, min(maxCacheBytes, e.s.opts.MemoryBound()/4))
-		if err != nil && !errors.Is(err, compress.ErrTooLarge) {
-			e.s.opts.Logs.ReadFailed(t.partition, h.BaseOffset(), err)
+		index := p.index
+		if index == nil {
+			var err error
+			index, err = e.s.excerpts.indexOf(key, &p.File, min(maxCacheBytes, e.s.opts.MemoryBound()/4))
+			if err != nil && !errors.Is(err, compress.ErrTooLarge) {
+				e.s.opts.Logs.ReadFailed(t.partition, h.BaseOffset(), err)
+			}
 		}
 		if index == nil {
 			continue
@@ -66,7 +73,14 @@ func (e *exchange) makeExcerpts(t *target) {
 			for i := 0; i < len(acquired) && acquired[i].First <= h.LastOffset() && yield(acquired[i].First, acquired[i].Last); i++ {
 			}
 		}
-		if p.Excerpt = index.Excerpt(ranges, min(p.Len(), maxExcerptBytes-e.excerptBytes)); p.Excerpt != nil {
+		p.Excerpt = index.Excerpt(ranges, min(p.Len(), maxExcerptBytes-e.excerptBytes))
+		if p.Excerpt == nil && p.index != nil {
+			if err := p.File.Verify(); err != nil { // the records are acquired, and memory has an intact copy
+				e.s.opts.Logs.ReadFailed(t.partition, h.BaseOffset(), err)
+				p.Excerpt = index.Excerpt(ranges, math.MaxInt)
+			}
+		}
+		if p.Excerpt != nil {
 			e.excerptBytes += len(p.Excerpt)
 			p.File.Release()
 		}
@@ -92,7 +106,7 @@ type indexCache struct {
 type cachedIndex struct {
 	made  sync.Once
 	index *batch.Index // nil: it could not be made
-	bytes int64
+	bytes int64        // 0 until index is set; guarded by indexCache.mu
 	use   *list.Element
 }
 
@@ -122,6 +136,19 @@ func (c *indexCache) indexOf(key batchKey, file *storage.Slice, maxBytes int64) 
 		}
 	})
 	return entry.index, err
+}
+
+// find returns the index of the batch with this header if the cache has it, and otherwise nil.
+func (c *indexCache) find(partition wire.TopicIDPartition, h batch.Header) *batch.Index {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	entry := c.entries[batchKey{partition, [batch.HeaderSize]byte(h)}]
+	if entry == nil || entry.bytes == 0 {
+		return nil
+	}
+	c.byUse.MoveToFront(entry.use)
+	c.idle.Reset(cacheIdleTime)
+	return entry.index
 }
 
 func (c *indexCache) touch(key batchKey) *cachedIndex {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 const (
@@ -147,6 +148,7 @@ func (e *exchange) acquireFrom(t *target, request share.Request, bytesLeft int, 
 		q.usedAt, request.End = time.Now(), t.limit(c)
 		if next, ok := q.machine.Next(&c.Config); ok && next < request.End && bytesLeft > 0 && q.mayGrant(c, t.partition) {
 			r := newReader(t.partition.Log(), request.End, c, bytesLeft, !a.hasRecords)
+			r.indexed = func(h batch.Header) *batch.Index { return e.s.excerpts.find(t.ID, h) }
 			request.Waiting = e.s.waitingFor(e.Group, t.ID)
 			t.grant = q.machine.Acquire(&c.Config, request, r)
 			t.Records, bytesLeft, a.hasMore = r.finish(), r.bytesLeft, a.hasMore || r.hasMore

@@ -32,9 +32,12 @@ const (
 
 var windows = sync.Pool{New: func() any { return new([windowBytes]byte) }}
 
-// reader implements [share.Log]. It reads only the headers of batches, and collects the ranges of files
-// that the response has.
+// reader implements [share.Log]. It collects the ranges of files that the response has. A batch is verified
+// before its records are acquired, so a corrupt one uses up no delivery attempt.
 type reader struct {
+	// indexed returns the cached index of a batch, or nil. It is nil in a reader that sends nothing.
+	indexed func(batch.Header) *batch.Index
+
 	log            *storage.Log
 	limit          wire.Offset
 	readsCommitted bool
@@ -54,6 +57,8 @@ type reader struct {
 	position, size int64 // of the current batch in the slice; size 0: there is none
 	runAt, runEnd  int64 // the part of the slice that is sent, and not in parts yet
 	isRunShared    bool
+	runIndex       *batch.Index // see Part.index
+	verifiedTo     int64        // the batches of the run, and those after it, are intact up to this position
 	parts          []Part
 
 	steps   int
@@ -94,7 +99,7 @@ func (r *reader) Batch(from wire.Offset) (share.Batch, bool) {
 // seek replaces the slice by one that begins with an offset. It returns false if there is none.
 func (r *reader) seek(from wire.Offset) bool {
 	r.endSlice()
-	r.position, r.size, r.window = 0, 0, nil
+	r.position, r.size, r.window, r.verifiedTo = 0, 0, nil, 0
 	q := storage.Request{From: from, UpTo: r.limit, MaxBytes: math.MaxInt, MinOneBatch: true, IsCommitted: r.readsCommitted}
 	if r.readsCommitted {
 		q.MaxBytes = committedReadBytes
@@ -135,7 +140,14 @@ func (r *reader) readBatch(expected wire.Offset) error {
 	}
 	b := share.Batch{First: h.BaseOffset(), Last: h.LastOffset(), IsSkipped: h.Control() || h.Count() == 0}
 	producer, isTransactional, isControl := h.ProducerID(), h.Transactional(), h.Control()
+	previous := r.position - r.size
 	r.size = int64(h.Size())
+	if b.First > expected && (r.position == 0 || r.verifiedTo < r.position) {
+		// A wrong length or last offset in the header before the hole would hide records.
+		if _, err := r.slice.VerifyRange(previous, r.position); err != nil {
+			return err
+		}
+	}
 	end, next := r.position+r.size, r.slice.End()
 	if b.First > expected && end < int64(r.slice.Len()) {
 		if h, err = r.headerAt(end); err != nil {
@@ -183,22 +195,45 @@ func (r *reader) Send(isPart bool) bool {
 	if r.runEnd == end {
 		return true
 	}
-	if r.runEnd == 0 || r.position-r.runEnd > r.maxHole || isPart || r.isRunShared {
+	hasUnverifiedHole := r.verifiedTo < r.position
+	if r.runEnd == 0 || r.position-r.runEnd > r.maxHole || hasUnverifiedHole || isPart || r.isRunShared {
 		r.endRun()
 		r.runAt, r.runEnd, r.isRunShared = r.position, r.position, isPart
 	}
 	if end-r.runEnd > int64(r.bytesLeft) && !r.mayExceed {
 		return false
 	}
+	if r.err = r.verifyBatch(isPart); r.err != nil {
+		return false
+	}
 	r.bytesLeft, r.runEnd, r.mayExceed = r.bytesLeft-int(end-r.runEnd), end, false
 	return true
 }
 
+// verifyBatch verifies the current batch, unless the member will get an excerpt from memory.
+func (r *reader) verifyBatch(isPart bool) (err error) {
+	if r.position+r.size <= r.verifiedTo {
+		return nil
+	}
+	if isPart {
+		h, err := r.headerAt(r.position)
+		if err != nil {
+			return err
+		}
+		if r.runIndex = r.indexed(h); r.runIndex != nil {
+			return nil
+		}
+	}
+	// Small batches are verified together, with one read.
+	r.verifiedTo, err = r.slice.VerifyRange(r.position, r.position+max(r.size, windowBytes))
+	return err
+}
+
 func (r *reader) endRun() {
 	if r.runEnd > r.runAt {
-		r.parts = append(r.parts, Part{File: r.slice.Part(r.runAt, r.runEnd), isShared: r.isRunShared})
+		r.parts = append(r.parts, Part{File: r.slice.Part(r.runAt, r.runEnd), isShared: r.isRunShared, index: r.runIndex})
 	}
-	r.runAt, r.runEnd = 0, 0
+	r.runAt, r.runEnd, r.runIndex = 0, 0, nil
 }
 
 func (r *reader) endSlice() {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -133,6 +134,29 @@ func TestDamagedBatchIsNotSkipped(t *testing.T) {
 			m.want("[1:b:1 2:c:1]")
 		})
 	}
+}
+
+// A corrupt batch must not use up a delivery attempt.
+func TestCorruptValueIsNotDeliveredToAQueue(t *testing.T) {
+	s := newShareSite(t, nil)
+	s.create("t")
+	m := s.join("m")
+	s.write("a", "amount=100", "c")
+	time.Sleep(2 * time.Second) // fresh records are not verified
+	name := filepath.Join(s.node.Dir(), "logs", "t-0", "00000000000000000000.log")
+	raw, err := os.ReadFile(name)
+	s.check(err)
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
+	s.check(err)
+	defer f.Close()
+	at := int64(strings.Index(string(raw), "100"))
+	_, err = f.WriteAt([]byte("9"), at)
+	s.check(err)
+	m.want("[0:a:1]")
+	s.await("KAFKA_STORAGE_ERROR", m.fetch)
+	_, err = f.WriteAt([]byte("1"), at)
+	s.check(err)
+	m.want("[1:amount=100:1 2:c:1]")
 }
 
 // A flipped bit makes a committed batch look like one of a producer whose transaction is aborted.

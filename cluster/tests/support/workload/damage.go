@@ -19,9 +19,9 @@ import (
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
-// damage has the bits that were flipped. Brokers send batches to consumers without checking them.
-// So a replica is not checked while its files have a damaged batch. As soon as they do not, whether
-// by a repair, a cleaning or a move, all rules hold for it again.
+// damage has the bits that were flipped. No client may get a damaged batch, unless the batch was fresh.
+// A replica cannot be read to its end while its files have one. As soon as they do not, whether by a
+// repair, a cleaning or a move, all rules hold for it again.
 type damage struct {
 	mu        sync.Mutex // no other lock is taken under it
 	flips     []*flip
@@ -38,11 +38,22 @@ type replicaName struct {
 // flip is a flipped bit.
 type flip struct {
 	replica replicaName
-	batch   []byte    // with the flipped bit
+	batch   []byte // with the flipped bit
+	madeAt  time.Time
 	goneAt  time.Time // when the replica was first seen without the batch; zero: it may have it
 }
 
-// mayAffect reports whether a read of a replica that began at a time may have got a damaged batch.
+// freshTime is how long after their append a broker sends batches without verifying them.
+const freshTime = 2 * time.Second
+
+// mayBeServed reports whether a read of a replica that began at a time may have got a damaged batch.
+func (d *damage) mayBeServed(replica replicaName, begun time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.flips, func(f *flip) bool { return f.replica == replica && begun.Before(f.madeAt.Add(freshTime)) })
+}
+
+// mayAffect reports whether a read of a replica that began at a time may have met a damaged batch.
 func (d *damage) mayAffect(replica replicaName, begun time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -220,7 +231,7 @@ func (w *Workload) flipIn(files vfs.FS, dirs []string, replica replicaName, rand
 	if isInternal(replica.partition.topic) && random.IntN(2) == 0 { // only the records change what a coordinator answers
 		bit = 8*len(h) - 1 - random.IntN(max(8*(len(h)-batch.HeaderSize), 1))
 	}
-	f := &flip{replica: replica, batch: slices.Clone(h)}
+	f := &flip{replica: replica, batch: slices.Clone(h), madeAt: time.Now()}
 	f.batch[bit/8] ^= 0x80 >> (bit % 8)
 	if !w.damage.add(f) {
 		return errNotPossible

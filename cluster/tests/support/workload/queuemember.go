@@ -237,7 +237,7 @@ func (m *queueMember) receive(p *kmsg.ShareFetchResponseTopicPartition, template
 			d := new(template)
 			d.offset, d.count = offset, r.DeliveryCount
 			i := slices.IndexFunc(got.Records, func(r *kgo.Record) bool { return r.Offset == offset })
-			mayBeDamaged := m.damage.mayAffect(replicaName{d.broker, d.partitionName}, d.sentAt)
+			mayBeDamaged := m.damage.mayBeServed(replicaName{d.broker, d.partitionName}, d.sentAt)
 			switch {
 			case i >= 0:
 				d.action = pick(m.random, []int8{accept, accept, accept, accept, accept, accept, accept, accept, accept, accept, accept, release, release, release, reject, ignore})
@@ -245,6 +245,9 @@ func (m *queueMember) receive(p *kmsg.ShareFetchResponseTopicPartition, template
 				d.action = corrupt
 			}
 			wrong := m.queue.noteDelivery(d)
+			if got.Err != nil && !mayBeDamaged {
+				wrong = broken(ruleNoDamage, "the share group gets: %v", got.Err)
+			}
 			if i >= 0 && !mayBeDamaged {
 				wrong = cmp.Or(wrong, m.queue.noteKey(d, got.Records[i].Key))
 			}

@@ -37,7 +37,7 @@ func (w *Workload) checkBroker(ctx context.Context, broker int32) map[partitionN
 	begun := time.Now()
 	views := w.readReplicas(ctx, broker, w.model.names(anyPartition))
 	for name, v := range views {
-		if w.damage.mayAffect(replicaName{broker, name}, begun) {
+		if w.damage.mayBeServed(replicaName{broker, name}, begun) {
 			delete(views, name)
 			continue
 		}
