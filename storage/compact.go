@@ -133,7 +133,8 @@ func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, e
 // Otherwise a log to which much is written would be cleaned all the time.
 //
 // RollOutdated also seals an active segment that must be cleaned because other replicas may have
-// removed tombstones of its records.
+// removed tombstones of its records, or because its first batch is older than Compaction.MaxLag. An
+// append would seal that segment too, but an idle log gets none.
 func (l *Log) RollOutdated() error {
 	l.mu.Lock()
 	active, c := l.activeLocked(), l.mu.options.Compaction
@@ -145,11 +146,30 @@ func (l *Log) RollOutdated() error {
 	isBehind := s.RemovedBelow > max(s.CleanedTo, active.Base, l.LocalStart()) && s.RemovedBelow <= l.End()
 	size := active.Size()
 	isOld := !active.begunAt.IsZero() && l.config.Now().Sub(active.begunAt) >= l.mu.options.Compaction.RollOutdated
+	isOverdue := l.isOverdueLocked(active, c)
 	l.mu.Unlock()
-	if isBehind || c.RollOutdated > 0 && size >= 4*(l.Size()-size) && (size >= minRollBytes || isOld && size >= minRollBytesIfOld) {
+	if isBehind || isOverdue || c.RollOutdated > 0 && size >= 4*(l.Size()-size) && (size >= minRollBytes || isOld && size >= minRollBytesIfOld) {
 		return l.Roll()
 	}
 	return nil
+}
+
+// isOverdueLocked reports whether the first batch of the active segment is older than Compaction.MaxLag.
+func (l *Log) isOverdueLocked(active *logSegment, c *Compaction) bool {
+	now, isAgreed := l.config.agreedTime()
+	// The default of max.compaction.lag.ms reaches back before 1970, and must cost no read.
+	latest := now.Add(-c.MaxLag).UnixMilli()
+	if !isAgreed || c.MaxLag <= 0 || latest <= 0 || active.Size() == 0 {
+		return false
+	}
+	first := active.firstBatchMaxTimestamp
+	if first == unread {
+		var err error
+		if first, err = active.FirstTimestamp(); err != nil {
+			return false // the scrubber finds the damage
+		}
+	}
+	return first >= 0 && int64(first) < latest
 }
 
 // RollOutdated seals no active segment that is smaller than these sizes.

@@ -236,3 +236,42 @@ func TestACheckpointOfFewLogsIsQuick(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// No further record comes that would seal the segment, and the node may have restarted since the last one.
+func TestAnIdleLogIsCompactedAfterTheMaximumLag(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		now := time.UnixMilli(1000)
+		o := compactedOptions(newFS(t))
+		o.Now, o.Schedule, o.WALBytes = func() time.Time { return now }, func(l *storage.Log) {}, 0
+		d, _ := mustOpen(t, o)
+		if err := d.Add(firstReplica); err != nil {
+			t.Fatal(err)
+		}
+		var b batch.Builder
+		for _, value := range []string{"old", "new"} {
+			b.Reset(batch.Template{})
+			err := b.Append(1000, []byte("key"), []byte(value), nil)
+			h, finishErr := b.Finish()
+			_, _, appendErr := d.Log(firstReplica.Key()).AppendAsLeader(storage.Append{Batches: h})
+			if err := errors.Join(err, finishErr, appendErr, d.CheckpointNow()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if restarts {
+			if err := d.Close(); err != nil {
+				t.Fatal(err)
+			}
+			d, _ = mustOpen(t, o)
+		}
+		for _, want := range []int{2, 1} { // the lag is an hour
+			now = now.Add(40 * time.Minute)
+			d.CleanNow()
+			if _, records := readKeyed(t, d.Log(firstReplica.Key())); records != want {
+				t.Errorf("restarted: %t: %d records after %s, want %d", restarts, records, now.Sub(time.UnixMilli(1000)), want)
+			}
+		}
+		if err := d.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
