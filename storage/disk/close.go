@@ -6,6 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/storage/wal"
 )
 
 // Close stops the background work and closes all logs. If there was no error, it writes the marker
@@ -27,6 +28,9 @@ func (d *Disk) Close() error {
 	d.cleaner.stop()
 	d.mender.ended.Wait()
 	d.maintainer.stop()
+	if d.wal != nil {
+		d.wal.StopErasing() // after a failure of the disk, logs are closed without a sync
+	}
 	err := d.Err()
 	var clearLimits func()
 	if err == nil {
@@ -58,6 +62,9 @@ func (d *Disk) Close() error {
 	}
 	if err == nil {
 		err = vfs.WriteFile(fsys, dir+"/"+cleanFile, []byte("1\n"))
+	}
+	if err == nil { // no start reads it now, and it may have records that were deleted since
+		err = wal.Remove(fsys, dir)
 	}
 	if errors.Is(err, room.ErrReserved) && !vfs.IsSyncError(err) {
 		err = d.Err() // the records are synced, and the next start recovers the rest

@@ -52,5 +52,7 @@
 // their order, whichever the disk completes first.
 //
 // Files are filled one after the other. A file is reused when all bytes that it has are also synced
-// in the logs' own files. FORMAT.md of package storage describes the files.
+// in the logs' own files. Old groups are overwritten with zeros, so that a deleted record does not stay
+// readable: after half a minute with little traffic, and after ten minutes at the latest.
+// FORMAT.md of package storage describes the files.
 package wal

@@ -143,13 +143,23 @@ func (l *Log) mustSyncClientsLocked() bool {
 func (l *Log) syncClients() {
 	l.mu.Lock()
 	l.reclaimLocked()
-	toSync, needed := map[*Client]bool{}, map[*Client]uint64{} // needed has the last Add that must be synced
+	upTo := uint64(0)
 	if l.mustSyncClientsLocked() {
-		for _, f := range l.mu.files[:len(l.mu.files)-1] {
-			for c, n := range f.adds {
-				if c.synced < n {
-					toSync[c], needed[c] = true, n
-				}
+		upTo = l.mu.filesBegun - 1 // not the file that is being written
+	}
+	l.mu.Unlock()
+	l.syncFiles(upTo)
+}
+
+// syncFiles makes the logs sync what they have added to the files up to a number, and then frees the
+// files that are no longer needed.
+func (l *Log) syncFiles(upTo uint64) {
+	toSync, needed := map[*Client]bool{}, map[*Client]uint64{} // needed has the last Add that must be synced
+	l.mu.Lock()
+	for _, f := range l.mu.files {
+		for c, n := range f.adds {
+			if f.number <= upTo && c.synced < n {
+				toSync[c], needed[c] = true, n
 			}
 		}
 	}
@@ -236,12 +246,7 @@ func (l *Log) createFile(size int64, background bool) error {
 		err = fmt.Errorf("prepare %s: %w", name, err)
 		_ = l.options.FS.Remove(name) // a partly written file may use the last free bytes of a full disk
 		if fatal && !IsFull(err) {
-			l.mu.Lock()
-			l.failLocked(err)
-			l.mu.Unlock()
-			if l.options.OnFault != nil {
-				l.options.OnFault(err)
-			}
+			l.fail(err)
 		}
 		return err
 	}
@@ -253,7 +258,7 @@ func (l *Log) createFile(size int64, background bool) error {
 	}
 	l.mu.bytes += size
 	l.mu.hasRefusedAdd = false
-	l.mu.free = append(l.mu.free, &file{handles: f, size: size})
+	l.mu.free = append(l.mu.free, &file{name: name, handles: f, size: size})
 	return nil
 }
 
@@ -312,7 +317,7 @@ func createZeroed(fsys vfs.FS, name string, size int64, between func(written int
 	if f, err = fsys.OpenDirect(name); err != nil {
 		return nil, false, err
 	}
-	zeros := vfs.AlignedBytes(int(min(size, zeroWriteBytes)))
+	zeros := zeros()
 	for at := int64(0); at < size && err == nil; at += int64(len(zeros)) {
 		begun := time.Now()
 		if _, err = f.WriteAt(zeros[:min(int64(len(zeros)), size-at)], at); err == nil {

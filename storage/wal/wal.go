@@ -2,6 +2,7 @@ package wal
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -78,6 +79,10 @@ func (o Options) withDefaults() Options {
 type Log struct {
 	options Options
 	running sync.WaitGroup // waits for all goroutines, and for writes by callers
+	// erasing ends when the eraser must end, and erasers waits for it.
+	erasing     context.Context
+	stopErasing context.CancelFunc
+	erasers     sync.WaitGroup
 	// creatingVoidFile is locked while a file is created for voids. It is locked before mu.
 	creatingVoidFile sync.Mutex
 	// mayBeSaturated is false if mu.saturatedUntil has passed. It spares appends the lock.
@@ -112,6 +117,7 @@ type Log struct {
 		closed     bool
 		fault      error
 		groupLimit int // maximum size of a group
+		erasure    erasure
 
 		disk           diskModel
 		backlog        int64     // of all clients
@@ -124,6 +130,7 @@ type Log struct {
 
 // file is one file of the write-ahead log.
 type file struct {
+	name    string
 	handles handles
 	size    int64 // without the last block, which is kept for a trailer (beginFileLocked)
 	// used is the number of bytes of the groups that were written, or are being written.
@@ -134,6 +141,10 @@ type file struct {
 	groups uint64 // number of groups in this file
 	// adds has, for each client, the number of its last Add that went to this file.
 	adds map[*Client]uint64
+	// The file has only zeros from dirtyEnd on. The bytes between used and dirtyEnd are from earlier
+	// uses of the file, whose numbers are between oldestNumber and previousNumber.
+	dirtyEnd                     int64
+	oldestNumber, previousNumber uint64
 }
 
 // group is a set of entries that are written with one write.
@@ -143,6 +154,8 @@ type group struct {
 	entries  int
 	lastAdds []lastAdd
 	waiting  []chan error // get the result of the write
+	// beginsFile says that the group goes into a free file if there is one, though the last file has room.
+	beginsFile bool
 }
 
 // lastAdd is the last Add of a client in a group.
@@ -162,6 +175,7 @@ func New(o Options) *Log {
 		var once sync.Once
 		l.options.OnFault = func(err error) { once.Do(func() { onFault(err) }) }
 	}
+	l.erasing, l.stopErasing = context.WithCancel(context.Background())
 	l.mu.work.L, l.mu.ended.L = &l.mu, &l.mu
 	l.mu.clients = map[wire.TopicIDPartition]*Client{}
 	l.mu.staging = &group{}
@@ -180,6 +194,7 @@ func Open(o Options) *Log { return New(o) }
 // Close waits for the writes in flight, and stops the writers. Bytes that were added and not yet
 // written do not become durable. The files stay on disk.
 func (l *Log) Close() error {
+	l.StopErasing()
 	l.mu.Lock()
 	l.mu.closed = true
 	l.mu.work.Broadcast()
@@ -273,6 +288,16 @@ func (l *Log) stageLocked(n int) *group {
 	}
 	g.entries++
 	return g
+}
+
+// fail stops all writes after an error, and calls OnFault.
+func (l *Log) fail(err error) {
+	l.mu.Lock()
+	l.failLocked(err)
+	l.mu.Unlock()
+	if l.options.OnFault != nil {
+		l.options.OnFault(err)
+	}
 }
 
 // failLocked stops all writes after an error. The caller calls OnFault after it has released mu.

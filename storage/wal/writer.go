@@ -117,7 +117,7 @@ func (l *Log) beginWriteLocked() (g *group, p place, err error) {
 	l.gatherLocked()
 	g = l.mu.staging
 	// Writes to two files never overlap, since Replay would go on past a hole at the end of the first.
-	for l.inFlightLocked() > 0 && !l.fitsLastFileLocked(g) {
+	for l.inFlightLocked() > 0 && !l.fitsLastFileLocked(g) || l.awaitsErasureLocked(g) {
 		l.mu.ended.Wait()
 	}
 	if l.mu.closed {
@@ -174,6 +174,9 @@ type place struct {
 }
 
 func (l *Log) fitsLastFileLocked(g *group) bool {
+	if g.beginsFile && l.freeFileLocked(g.used) >= 0 {
+		return false
+	}
 	i := len(l.mu.files) - 1
 	return i >= 0 && l.mu.files[i].used+int64(roundUp(g.used)) <= l.mu.files[i].size
 }
@@ -195,6 +198,7 @@ func (l *Log) beginFileLocked(g *group) (p, trailer place) {
 	}
 	l.mu.free = slices.Delete(l.mu.free, next, next+1)
 	l.mu.filesBegun++
+	f.noteReuse()
 	f.number, f.used, f.groups, f.adds = l.mu.filesBegun, 0, 0, map[*Client]uint64{}
 	l.mu.files = append(l.mu.files, f)
 	l.reclaimLocked()
@@ -215,6 +219,7 @@ func (l *Log) placeLocked(g *group) place {
 	}
 	f.groups++
 	f.used += int64(roundUp(g.used))
+	l.noteGroupLocked(f, g)
 	return p
 }
 
@@ -246,6 +251,7 @@ func (l *Log) notify(g *group, err error) {
 	clear(g.lastAdds)
 	clear(g.waiting)
 	g.used, g.entries, g.lastAdds, g.waiting = 0, 0, g.lastAdds[:0], g.waiting[:0]
+	g.beginsFile = false
 	if len(g.buf) > maxSpareBytes {
 		g.buf = nil
 	}
