@@ -69,6 +69,9 @@ type Action struct {
 	// Compaction and MustStore are those of the [logcopy.Decision], for Append and AppendFrom.
 	Compaction logcopy.Compaction
 	MustStore  bool
+	// MissesStart means that the leader misses the records from LogStart to the start of this log. After
+	// Append or AppendFrom, this log must count them as missing too.
+	MissesStart bool
 }
 
 // Decision returns the part of the action that changes the log.
@@ -100,6 +103,9 @@ type Follower struct {
 	validated   bool
 	// beganEmpty means that all records of the log are from the leader of this epoch.
 	beganEmpty bool
+	// beganAt is the start that the leader has named for an emptied log, until the first fetch from
+	// there has succeeded. 0: there is none.
+	beganAt wire.Offset
 }
 
 // NewFollower returns the state at the start of a leader epoch. The parameter suspect says that the
@@ -142,7 +148,7 @@ func (f *Follower) HandleResponse(epoch wire.LeaderEpoch, fetchedFrom Position, 
 		return Action{Kind: Ignore}
 	}
 	if f.mustRefetch {
-		return f.handleWhileSuspect(r)
+		return f.handleWhileSuspect(r, log)
 	}
 	// If the two positions differ, the follower's log was truncated or appended to since the fetch
 	// was sent. It may even end at the same offset again, with another last record. If the response
@@ -158,8 +164,10 @@ func (f *Follower) HandleResponse(epoch wire.LeaderEpoch, fetchedFrom Position, 
 	default: // for example ErrUnknownLeaderEpoch, ErrKafkaStorageError or ErrStaleBrokerEpoch
 		return Action{Kind: Retry}
 	}
+	// A leader names a later start than its own only if it misses its oldest records.
+	missesStart := r.LogStart >= 0 && r.LogStart < f.beganAt
 	// The leader of a tiered partition has no other way to find out that this log has lost its tier.
-	if r.IsTiered && !f.validated && r.Code == wire.ErrNone && r.LogStart >= 0 && log.Start > r.LogStart && !log.IsReliedOn {
+	if r.IsTiered && !f.validated && r.Code == wire.ErrNone && r.LogStart >= 0 && log.Start > r.LogStart && !log.IsReliedOn && !missesStart && !log.MissesOnlyStart {
 		return Action{Kind: ClearLog, Offset: r.LogStart}
 	}
 	log.HasOneSource = f.beganEmpty
@@ -172,8 +180,12 @@ func (f *Follower) HandleResponse(epoch wire.LeaderEpoch, fetchedFrom Position, 
 	case d.Kind == logcopy.Continue, d.Kind == logcopy.Begin:
 		action.HighWatermark, action.LogStart = r.HighWatermark, r.LogStart
 		f.validated, f.beganEmpty = true, f.beganEmpty || d.Kind == logcopy.Begin
+		action.MissesStart, f.beganAt = missesStart, 0
 	case d.Kind == logcopy.BeginAgain, r.Diverges:
 		f.validated, f.beganEmpty = false, false
+		if d.Kind == logcopy.BeginAgain {
+			f.beganAt = d.Offset
+		}
 	}
 	return action
 }
@@ -181,10 +193,15 @@ func (f *Follower) HandleResponse(epoch wire.LeaderEpoch, fetchedFrom Position, 
 // handleWhileSuspect handles a response while the log is suspect. The follower has fetched from
 // noOffset on purpose: a broker that leads in this epoch refuses this fetch as out of range, and
 // sends the start of its log. Only then is the suspect log emptied.
-func (f *Follower) handleWhileSuspect(r Response) Action {
+func (f *Follower) handleWhileSuspect(r Response, log logcopy.Receiver) Action {
 	if r.Code != wire.ErrOffsetOutOfRange || r.LogStart < 0 {
 		return Action{Kind: Retry}
 	}
 	f.mustRefetch = false
+	// The leader has nothing that this log lacks, and may itself have lost records that only this log has.
+	if log.MissesOnlyStart && log.Start <= r.LogStart && len(r.Seed) == 0 {
+		return Action{Kind: Retry}
+	}
+	f.beganAt = r.LogStart
 	return Action{Kind: ClearLog, Offset: r.LogStart}
 }

@@ -184,3 +184,25 @@ func TestALogThatEndsWithinABatchIsEmptied(t *testing.T) {
 		t.Errorf("%+v, want ClearLog at 115", got)
 	}
 }
+
+func TestALostStartSpreadsToNoFollower(t *testing.T) {
+	outOfRange := Response{Code: wire.ErrOffsetOutOfRange, LogStart: 100} // the leader's files begin there
+	for start, want := range map[wire.Offset]ActionKind{50: Retry, 100: Retry, 150: ClearLog} {
+		f, log := NewFollower(3, true), logcopy.Receiver{Start: start, End: Position{Offset: 200, LastEpoch: 2}, MissesOnlyStart: true}
+		if a := f.HandleResponse(3, f.FetchPosition(log.End), outOfRange, log); a.Kind != want || f.FetchPosition(log.End) != log.End {
+			t.Errorf("a follower whose own files begin at %d gets %+v, and fetches from %v; want the kind %d", start, a, f.FetchPosition(log.End), want)
+		}
+	}
+	for _, isTiered := range []bool{false, true} {
+		for leaderStart, wantMissing := range map[wire.Offset]bool{0: true, 100: false} {
+			f, log := NewFollower(3, false), logcopy.Receiver{End: Position{LastEpoch: wire.NoLeaderEpoch}}
+			if a := f.HandleResponse(3, log.End, outOfRange, log); a.Kind != ClearLog || a.Offset != 100 {
+				t.Fatalf("an empty follower gets %+v, want to begin at 100", a)
+			}
+			log.Start, log.End.Offset = 100, 100
+			if a := f.HandleResponse(3, log.End, Response{LogStart: leaderStart, IsTiered: isTiered}, log); a.Kind != Append || a.MissesStart != wantMissing {
+				t.Errorf("with a leader that starts at %d, the follower gets %+v; want Append, and MissesStart %t", leaderStart, a, wantMissing)
+			}
+		}
+	}
+}

@@ -20,6 +20,7 @@ func (c *changeSignal) send() {
 func (l *Log) observe() {
 	c := &l.changes
 	l.start.changes, l.tier.changes, l.suspect.suspicion.changes = c, c, c
+	l.missingFrom.changes = c
 	l.compacted.cleanedTo.changes, l.compacted.removedBelow.changes = c, c
 }
 

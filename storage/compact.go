@@ -81,7 +81,8 @@ func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, e
 	l := c.log
 	l.mu.Lock()
 	settings, segments := l.mu.options.Compaction, l.currentSegments()
-	if err := l.checkOpenLocked(); err != nil || settings == nil || l.suspect.damagedAt != noOffset || len(segments) == 0 {
+	_, _, isMissing := l.Missing() // the missing records may need the tombstones
+	if err := l.checkOpenLocked(); err != nil || settings == nil || isMissing || l.suspect.damagedAt != noOffset || len(segments) == 0 {
 		l.mu.Unlock()
 		return p, err
 	}

@@ -22,6 +22,7 @@ const (
 	DeletedAtSource       DeletionReason = "the log of which this is a copy starts later"
 	DeletedAsDivergent    DeletionReason = "the log diverges from the one that it copies"
 	DeletedAsDamaged      DeletionReason = "the log is damaged, and no other replica has the records"
+	DeletedAsMissing      DeletionReason = "the files are missing, and no other replica has the records"
 	DeletedForNewCopy     DeletionReason = "the copy begins again"
 	DeletedWithReplica    DeletionReason = "the replica is removed: its topic was deleted, or it is elsewhere now"
 	DeletedWithTiering    DeletionReason = "tiering was switched off"

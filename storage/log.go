@@ -39,8 +39,11 @@ type Log struct {
 	parentDir  string
 	segmentDir *segment.Dir // what the segments share, such as the path of their directory
 
-	start   observedInt64 // of the records in the files
-	durable atomic.Int64
+	start observedInt64 // of the records in the files
+	// missingFrom is the start of the log if the records from there to `start` are missing, and
+	// otherwise noOffset. It changes under mu. A log with missing records has a segment, and no tier.
+	missingFrom observedInt64
+	durable     atomic.Int64
 	// end is stored after readers can read the bytes below it.
 	end   atomic.Int64
 	bytes atomic.Int64 // of all segments
@@ -158,8 +161,12 @@ func (l *Log) SetOptions(o Options) error {
 // Dir returns the partition's directory.
 func (l *Log) Dir() string { return l.config.Dir }
 
-// Start returns the first offset that may be read. The offsets below [Log.LocalStart] need [Tiers.ReadAny].
+// Start returns the first offset that was not deleted. The offsets below [Log.LocalStart] need
+// [Tiers.ReadAny], or are [Log.Missing].
 func (l *Log) Start() wire.Offset {
+	if from := wire.Offset(l.missingFrom.Load()); from != noOffset {
+		return from
+	}
 	local := l.LocalStart()
 	if t := l.tier.Load(); t != nil {
 		return t.Start

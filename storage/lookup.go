@@ -41,6 +41,12 @@ func (l *Log) lookUp(find func([]*logSegment) (Slice, error)) (Slice, error) {
 func (l *Log) batchAtTimestamp(segments []*logSegment, t wire.Timestamp, from wire.Offset) (Slice, error) {
 	for _, s := range segments {
 		r, err := s.BatchAtTimestamp(t, from)
+		if err == nil && r.Size > 0 && r.Position == 0 && s == segments[0] {
+			if err := l.checkPresent(from); err != nil { // a missing batch may be the first one of that time
+				r.File.Release()
+				return Slice{}, err
+			}
+		}
 		if err != nil || r.Size > 0 {
 			return Slice{found: r}, err
 		}

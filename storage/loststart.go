@@ -6,24 +6,32 @@ import (
 	"github.com/kraftgo/kraftgo/storage/format"
 )
 
-// checkStartLocked makes the replica suspect if its files begin above the stored start. Otherwise it
-// could lead, and its followers would delete their copies of the missing records.
+// beginsLateLocked reports whether the files begin above the stored start, and no tier explains that.
+func (p *opener) beginsLateLocked() bool {
+	l := p.log
+	switch {
+	case !l.config.Listed: // the keeper has never seen these files
+		return false
+	case p.tier != nil, p.kept.Tier.IsSet: // the tier has its own checks
+		return false
+	}
+	return l.LocalStart() > l.mu.savedStart
+}
+
+// hasLostStartLocked reports whether the oldest files of the log are lost.
+func (p *opener) hasLostStartLocked() bool { return p.beginsLateLocked() && !p.kept.MayHaveStaleStart }
+
+// checkStartLocked makes the replica suspect if its oldest files are lost, so that elections prefer a
+// complete one.
 func (p *opener) checkStartLocked() error {
 	l := p.log
-	stored := l.mu.savedStart
 	switch {
-	case l.Start() <= stored:
-		return nil
-	case !l.config.Listed: // the keeper has never seen these files
-		return nil
-	case p.tier != nil, p.kept.Tier.IsSet: // the tier has its own checks
+	case !p.beginsLateLocked():
 		return nil
 	case p.kept.MayHaveStaleStart:
 		return ignoreFull(l.saveStartLocked(l.Start()))
 	}
-	// Only the next checkpoint stores the new start. The keeper may defer the syncs of Open, so a power
-	// loss could otherwise keep that start and lose the mark.
-	return l.suspect.markSuspectLocked(format.LostStartReason(stored, l.Start()))
+	return l.suspect.markSuspectLocked(format.LostStartReason(l.mu.savedStart, l.LocalStart()))
 }
 
 // beginsWithGapLocked reports whether the log counts as a compacted copy whose first batches were too far

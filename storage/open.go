@@ -45,6 +45,7 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, AddsChecksums: c.AddsChecksums, FindAborted: func(s *segment.Segment) ([]segment.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
 	l.compacted.fs, l.compacted.dir, l.epochEnds = c.FS, c.Dir, l.EpochEndOffset
 	l.observe()
+	l.missingFrom.Store(int64(noOffset))
 	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
 	l.mu.options = o
 	l.mu.tierMark = c.Kept.Tier
@@ -156,7 +157,10 @@ func (p *opener) openLocked() error {
 	if n > 0 {
 		return l.dropOldestLocked(n, start)
 	}
-	l.epochs.cutStart(start)
+	if p.hasLostStartLocked() {
+		l.missingFrom.Store(int64(l.mu.savedStart))
+	}
+	l.epochs.cutStart(l.Start()) // the epochs of missing records still show where a follower diverges
 	return nil
 }
 

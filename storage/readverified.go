@@ -20,6 +20,9 @@ type DamageError = segment.DamageError
 func (l *Log) ReadVerified(from wire.Offset, maxBytes int, upTo wire.Offset) ([]byte, wire.ErrorCode, error) {
 	for {
 		cuts, segments := l.countCuts(), l.segments.Load()
+		if err := l.checkPresent(from); err != nil {
+			return nil, wire.ErrNone, err
+		}
 		end := l.End()
 		if from < l.LocalStart() || from > end {
 			return nil, wire.ErrOffsetOutOfRange, nil

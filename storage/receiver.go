@@ -14,7 +14,7 @@ type Receiver struct{ Log *Log }
 // Position returns the end of the log, and the leader epoch of its last record.
 func (r Receiver) Position() logcopy.Position {
 	end := r.Log.End()
-	if end <= r.Log.Start() {
+	if end <= r.Log.PresentStart() {
 		return logcopy.Position{Offset: end, LastEpoch: wire.NoLeaderEpoch}
 	}
 	return logcopy.Position{Offset: end, LastEpoch: r.Log.EpochAt(end - 1)}
@@ -22,7 +22,12 @@ func (r Receiver) Position() logcopy.Position {
 
 // State returns what [logcopy.Decide] needs to know of the log.
 func (r Receiver) State() logcopy.Receiver {
-	return logcopy.Receiver{Start: r.Log.Start(), TierEnd: r.Log.Tiers().tierEnd(), End: r.Position(), Ends: r.Log.epochEnds, Compaction: r.Log.Compacted()}
+	l := r.Log
+	_, _, isMissing := l.Missing()
+	return logcopy.Receiver{
+		Start: l.PresentStart(), TierEnd: l.Tiers().tierEnd(), End: r.Position(), Ends: l.epochEnds, Compaction: l.Compacted(),
+		MissesOnlyStart: isMissing && l.Suspect() == "" || Deleter{Log: l}.HasOnlyLostStart(),
+	}
 }
 
 // Apply carries out a decision. The batches and the description are those of the offer; source may

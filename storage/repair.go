@@ -27,6 +27,9 @@ type Wanted struct {
 	Described bool
 }
 
+// WantedStart requests no records, but only the first offset that a replica has, in Copied.Source.Start.
+var WantedStart = Wanted{From: -1, UpTo: 0, Described: true}
+
 // Copied is a part of the log of another replica.
 type Copied struct {
 	Batches []byte // whole batches
@@ -119,14 +122,7 @@ func (w *repairer) findSegment(base, limit wire.Offset) (*logSegment, error) {
 	for _, s := range l.syncer.unsynced {
 		limit = min(limit, s.Base)
 	}
-	w.cuts, w.isDescribed = l.mu.truncations, l.mu.options.SharedRemoval
-	w.isCompacted = l.mu.options.Compaction != nil || l.CleanedTo() > 0
-	if w.isDescribed {
-		if w.abortedBelow = l.CleanedTo(); l.mu.options.Compaction != nil {
-			// A cleaning that was interrupted has gone past CleanedTo, but not past an open transaction.
-			w.abortedBelow = max(w.abortedBelow, l.LastStableOffset(limit))
-		}
-	}
+	w.noteStateLocked(limit)
 	err := l.checkOpenLocked()
 	l.mu.Unlock()
 	i := findSegment(segments, base)
@@ -139,6 +135,24 @@ func (w *repairer) findSegment(base, limit wire.Offset) (*logSegment, error) {
 		return nil, ErrNotSealed
 	}
 	return segments[i], nil
+}
+
+// noteStateLocked notes the state of the log. The parameter limit is Repair.Limit.
+func (w *repairer) noteStateLocked(limit wire.Offset) {
+	l := w.log
+	w.cuts, w.isDescribed = l.mu.truncations, l.mu.options.SharedRemoval
+	w.isCompacted = l.mu.options.Compaction != nil || l.CleanedTo() > 0
+	if w.isDescribed {
+		if w.abortedBelow = l.CleanedTo(); l.mu.options.Compaction != nil {
+			// A cleaning that was interrupted has gone past CleanedTo, but not past an open transaction.
+			w.abortedBelow = max(w.abortedBelow, l.LastStableOffset(limit))
+		}
+	}
+}
+
+// wantedOf returns the request for a range.
+func (w *repairer) wantedOf(from, upTo wire.Offset, m *logcopy.Mending) Wanted {
+	return Wanted{From: from, UpTo: upTo, CleanedTo: m.Needed(), AbortedBelow: w.abortedBelow, Described: w.isDescribed}
 }
 
 // errSourceIsAhead ends the copying of a segment: see [logcopy.SourceIsAhead].
@@ -231,7 +245,7 @@ func (w *repairer) storeBeforeReplacing(after logcopy.Compaction) error {
 func (w *repairer) copyBatches(out *segment.Replacement, old *logSegment, m *logcopy.Mending) error {
 	l, written := w.log, old.Base
 	for next := max(old.Base, l.Start()); next < old.End(); {
-		part, err := w.read(Wanted{From: next, UpTo: old.End(), CleanedTo: m.Needed(), AbortedBelow: w.abortedBelow, Described: w.isDescribed})
+		part, err := w.read(w.wantedOf(next, old.End(), m))
 		if err != nil {
 			return err
 		}

@@ -59,7 +59,7 @@ func (d Deleter) StartOrigin() (isStored, mayBeRetention bool) {
 	switch {
 	case l.tier.Load() != nil:
 		return true, false
-	case l.Tiers().isLostLocked(), l.Suspect() != "", l.mu.savedStart != l.Start():
+	case l.Tiers().isLostLocked(), l.Suspect() != "", l.mu.savedStart != l.PresentStart():
 		return false, false
 	}
 	segments := l.currentSegments()
@@ -85,6 +85,7 @@ func (l *Log) dropOldestLocked(n int, start wire.Offset) error {
 	}
 	segments := l.currentSegments()
 	l.pin.Load().keepBelow(start)
+	l.raiseMissingLocked(start)
 	l.start.Store(int64(max(start, l.LocalStart())))
 	if l.raiseDurable(l.LocalStart()) { // deleted records need not be synced any more
 		l.wal.noteDeletionLocked(l.LocalStart())

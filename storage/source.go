@@ -46,6 +46,13 @@ const maxCopiedBytes = 4 << 20
 // the error wraps [ErrCorrupt] if they are damaged. The parameter highWatermark must not be below
 // q.UpTo.
 func (s Source) Copy(q Wanted, highWatermark wire.Offset) (Copied, error) {
+	if q.From == WantedStart.From {
+		return Copied{Source: &logcopy.Description{Start: s.Log.PresentStart()}}, nil
+	}
+	// A repair would delete its own copy of records that this log claims to have deleted.
+	if err := s.Log.checkPresent(q.From); err != nil {
+		return Copied{}, err
+	}
 	if start := s.Log.Start(); q.From < start && q.Described {
 		return Copied{Source: &logcopy.Description{Start: start}}, nil
 	}

@@ -14,24 +14,29 @@ import (
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
-// Bridge is a new first segment for a log that has lost the files right after its tier. A log has no
-// gaps, so it can regain the tier only with such a segment. One goroutine may use it.
+// Bridge has new first segments for a log that has lost files: those right after its tier, or its oldest
+// ones ([Log.Refill]). A log has no gaps, so it can regain a tier only with these segments. One
+// goroutine may use it.
 type Bridge struct {
-	log      *Log
-	from, to wire.Offset
-	next     wire.Offset // the end of what was written
-	out      *segment.Replacement
+	log          *Log
+	from, to     wire.Offset
+	next         wire.Offset            // the end of what was written
+	out          *segment.Replacement   // is being written
+	finished     []*segment.Replacement // the segments before out
+	segmentBytes int64
 
 	epochs       []wire.EpochStart
 	producers    producerTable
 	transactions transactionTable
 	staged       staging
-	aborted      []segment.AbortedEntry
+	aborted      []segment.AbortedEntry // in out
 }
 
 // NewBridge begins a segment from an offset up to the log's first file. The caller calls [Bridge.Close].
-func (v Tiers) NewBridge(from wire.Offset) *Bridge {
-	b := &Bridge{log: v.log, from: from, next: from, to: v.log.LocalStart()}
+func (v Tiers) NewBridge(from wire.Offset) *Bridge { return newBridge(v.log, from, v.log.LocalStart()) }
+
+func newBridge(l *Log, from, to wire.Offset) *Bridge {
+	b := &Bridge{log: l, from: from, next: from, to: to, segmentBytes: int64(l.Options().SegmentBytes)}
 	b.producers.states = map[wire.ProducerID]*producerState{}
 	b.transactions.restore(&b.producers)
 	return b
@@ -50,11 +55,8 @@ func (b *Bridge) Add(batches []byte) error {
 		if h.NextOffset() <= b.from {
 			continue
 		}
-		if b.out == nil {
-			// A log may start within a batch.
-			if b.out, err = b.log.newReplacement(min(b.from, h.BaseOffset())); err != nil {
-				return err
-			}
+		if err := b.makeRoomFor(h); err != nil {
+			return err
 		}
 		if err := b.out.Add(h); err != nil {
 			return err
@@ -68,6 +70,50 @@ func (b *Bridge) Add(batches []byte) error {
 	return nil
 }
 
+// makeRoomFor begins a segment, unless a batch fits into the present one.
+func (b *Bridge) makeRoomFor(h batch.Header) (err error) {
+	if b.out != nil && b.out.Size()+int64(len(h)) <= b.segmentBytes && h.NextOffset()-b.out.Segment().Base <= maxSegmentSpan {
+		return nil
+	}
+	base := min(b.next, h.BaseOffset()) // a log may start within a batch
+	if h.NextOffset()-base > maxSegmentSpan {
+		base = h.BaseOffset()
+	}
+	if b.out != nil {
+		if err := b.finishSegment(base); err != nil {
+			return err
+		}
+	}
+	b.out, err = b.log.newReplacement(base)
+	return err
+}
+
+func (b *Bridge) finishSegment(end wire.Offset) error {
+	if err := b.out.Finish(end, b.aborted); err != nil {
+		return err
+	}
+	b.finished = append(b.finished, b.out)
+	b.out, b.aborted = nil, nil
+	return nil
+}
+
+// hasUnknownTransaction reports whether a transaction is open after the added batches, and the log's own
+// snapshot at that offset does not have it.
+func (b *Bridge) hasUnknownTransaction() bool {
+	later := b.readLaterProducers()
+	for id, p := range b.producers.states {
+		if p.transactionStart != noOffset && !p.continuesAs(later[id]) {
+			return true
+		}
+	}
+	return false
+}
+
+// continuesAs reports whether a later state of the producer, which may be nil, has its open transaction.
+func (p *producerState) continuesAs(later *producerState) bool {
+	return later != nil && later.transactionStart != noOffset && later.transactionStart <= p.transactionStart
+}
+
 // FillGap stands in for the lost records between the added ones and the log's first file, with
 // batches of a leader epoch. A transaction that may have ended among them is aborted: without a
 // marker, consumers would take it for committed.
@@ -75,8 +121,7 @@ func (b *Bridge) FillGap(epoch wire.LeaderEpoch) error {
 	later := b.readLaterProducers()
 	for _, id := range slices.Sorted(maps.Keys(b.producers.states)) {
 		p := b.producers.states[id]
-		goesOn := later[id] != nil && later[id].transactionStart != noOffset && later[id].transactionStart <= p.transactionStart
-		if p.transactionStart == noOffset || goesOn || b.next == b.to {
+		if p.transactionStart == noOffset || p.continuesAs(later[id]) || b.next == b.to {
 			continue
 		}
 		marker := batch.Marker{ProducerID: id, ProducerEpoch: p.epoch, CoordinatorEpoch: max(p.coordinatorEpoch, 0)}
@@ -109,13 +154,18 @@ func (b *Bridge) readLaterProducers() map[wire.ProducerID]*producerState {
 	return later.states
 }
 
-// Attach makes the complete segment the first one of the log, durably.
+// Attach makes the complete segments the first ones of a log that has lost its tier, durably.
 func (b *Bridge) Attach() error {
+	return b.attach(func() (wire.Offset, bool) { return b.from, b.log.Tiers().isLostLocked() })
+}
+
+// attach is Attach. startLocked returns the start that the log gets, or false if the log has changed.
+func (b *Bridge) attach(startLocked func() (wire.Offset, bool)) error {
 	l := b.log
 	if b.out == nil || b.next != b.to {
 		return fmt.Errorf("the new first segment of %s ends at offset %d, and must at %d", l.config.Dir, b.next, b.to)
 	}
-	if err := b.out.Finish(b.to, b.aborted); err != nil {
+	if err := b.finishSegment(b.to); err != nil {
 		return err
 	}
 	// The write-ahead log must not write bytes of the lost segment into this one after a crash.
@@ -132,45 +182,64 @@ func (b *Bridge) Attach() error {
 		return err
 	}
 	segments := l.currentSegments()
-	if !l.Tiers().isLostLocked() || len(segments) == 0 || segments[0].Base != b.to {
+	start, ok := startLocked()
+	if !ok || len(segments) == 0 || segments[0].Base != b.to {
 		return ErrLogChanged
 	}
-	s := b.out.Segment()
-	if err := b.storeLocked(s); err != nil {
-		return l.fail(fmt.Errorf("add the segment %s: %w", s.Path, err))
+	if err := b.storeLocked(start); err != nil {
+		return l.fail(fmt.Errorf("add segments to %s: %w", l.config.Dir, err))
 	}
-	b.out = nil
-	l.setSegments(slices.Concat([]*logSegment{{Segment: s, firstBatchMaxTimestamp: unread}}, segments))
-	l.bytes.Add(s.Size())
-	l.start.Store(int64(b.from))
+	var added []*logSegment
+	for _, r := range b.finished {
+		added = append(added, &logSegment{Segment: r.Segment(), firstBatchMaxTimestamp: unread})
+		l.bytes.Add(r.Size())
+	}
+	b.finished = nil
+	l.setSegments(slices.Concat(added, segments))
+	l.start.Store(int64(start))
+	l.missingFrom.Store(int64(noOffset))
 	return nil
 }
 
-// storeLocked renames the .log file last. Without it, the next start ignores all the rest.
-func (b *Bridge) storeLocked(s *segment.Segment) error {
+// storeLocked renames the .log files last, since the next start ignores the other files without them. It
+// begins with the newest one, so that a crash leaves no gap.
+func (b *Bridge) storeLocked(start wire.Offset) error {
 	l := b.log
 	l.epochs.prepend(b.epochs, b.to)
 	if err := l.writeEpochs(l.epochs.encode()); err != nil {
 		return err
 	}
-	if err := l.saveStartLocked(b.from); err != nil {
+	if err := l.saveStartLocked(start); err != nil {
 		return err
 	}
-	for _, suffix := range append(slices.Clone(segment.IndexSuffixes), segment.LogSuffix) {
-		err := l.config.FS.Rename(s.Path+suffix+segment.CleanedSuffix, s.Path+suffix)
-		if (suffix == segment.TxnIndexSuffix || suffix == segment.TxnSumSuffix) && errors.Is(err, fs.ErrNotExist) {
-			continue // no transaction was aborted
+	for _, r := range b.finished {
+		for _, suffix := range segment.IndexSuffixes {
+			name := r.Segment().Path + suffix
+			err := l.config.FS.Rename(name+segment.CleanedSuffix, name)
+			// Without aborted transactions, a segment has no such files.
+			isOptional := suffix == segment.TxnIndexSuffix || suffix == segment.TxnSumSuffix
+			if err != nil && !(isOptional && errors.Is(err, fs.ErrNotExist)) {
+				return err
+			}
 		}
-		if err := errors.Join(err, l.config.FS.SyncDir(l.config.Dir)); err != nil {
+	}
+	for _, r := range slices.Backward(b.finished) {
+		name := r.Segment().LogName
+		if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
+			return err
+		}
+		if err := l.config.FS.Rename(name+segment.CleanedSuffix, name); err != nil {
 			return err
 		}
 	}
-	return nil
+	return l.config.FS.SyncDir(l.config.Dir)
 }
 
-// Close removes the files of a segment that was not attached.
+// Close removes the files of segments that were not attached.
 func (b *Bridge) Close() {
-	if b.out != nil {
-		b.out.Discard()
+	for _, r := range append(b.finished, b.out) {
+		if r != nil {
+			r.Discard()
+		}
 	}
 }

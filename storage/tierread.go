@@ -71,6 +71,9 @@ type Part struct {
 func (v Tiers) ReadAny(q Request) (p Part, code wire.ErrorCode, err error) {
 	l := v.log
 	for {
+		if err := l.checkPresent(q.From); err != nil {
+			return Part{}, wire.ErrNone, err
+		}
 		if q.IsCommitted {
 			p.Slice, p.Aborted, code, err = l.ReadCommitted(q.From, q.MaxBytes, q.UpTo, q.MinOneBatch)
 		} else {

@@ -42,6 +42,9 @@ func (d Deleter) truncate(to wire.Offset) (wire.Offset, error) {
 		if mark := l.mu.tierMark; mark.IsSet { // a later start would claim that the tier was deleted on purpose
 			to = min(to, mark.Start)
 		}
+		if from, _, isMissing := l.Missing(); isMissing { // likewise
+			to = min(to, from)
+		}
 		return to, l.truncateFullyLocked(to, d.Reason)
 	}
 	start, end := l.Start(), l.End()
@@ -223,6 +226,7 @@ func (l *Log) removeAllRecordsLocked(offset wire.Offset, namesAtOpen []string) e
 	l.end.Store(int64(offset))
 	defer l.changes.send() // when the epochs are gone too
 	l.start.Store(int64(offset))
+	l.missingFrom.Store(int64(noOffset))
 	hadTier := l.tier.Swap(nil) != nil
 	l.durable.Store(int64(offset))
 	l.bytes.Store(0)

@@ -169,6 +169,9 @@ func (p *Partition) applyResponse(request FollowerFetch, response replication.Re
 			p.watermark.Store(int64(action.Offset))
 		}
 		if err := p.appendFromLeader(records, action, response.Source); err != nil {
+			if action.MissesStart {
+				p.requireRefetch() // no later response would say so again
+			}
 			return replication.Fail, err
 		}
 		// From now on the log agrees with the leader's, so the leader may count what is synced.
@@ -258,6 +261,11 @@ func (p *Partition) appendFromLeader(records []byte, action replication.Action, 
 			err = fmt.Errorf("%w: %w", errBadRecords, err)
 		}
 		return fmt.Errorf("%s: append as follower: %w", p.Name, err)
+	}
+	if action.MissesStart {
+		if err := (storage.Receiver{Log: p.log}).MarkMissing(action.LogStart); err != nil {
+			return fmt.Errorf("%s: %w", p.Name, err)
+		}
 	}
 	end := p.log.End()
 	// Set the log start before the high watermark. The first batch can still contain deleted

@@ -55,7 +55,12 @@ func (d *Disk) writeCheckpoints() error {
 	d.mu.RLock()
 	for _, r := range all {
 		points = append(points, format.LogOffset{Topic: r.Topic, Partition: r.Partition, Offset: r.recoveryPoint})
-		if s := r.log.LocalStart(); s > 0 {
+		// The start stays below missing records, since the next Open finds their loss by it.
+		from, s, isMissing := r.log.Missing()
+		if isMissing {
+			s = from
+		}
+		if s > 0 {
 			starts = append(starts, format.LogOffset{Topic: r.Topic, Partition: r.Partition, Offset: s})
 		}
 	}

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
@@ -35,8 +36,36 @@ func crashWithoutFirstSegment(t *testing.T, position format.MetadataPosition) *s
 // Without a position, the directory may come from a version whose retention did not store the start.
 func TestRetentionOfAKilledOlderVersionIsNoLoss(t *testing.T) {
 	for position, wantSuspect := range map[format.MetadataPosition]bool{{}: false, {Branch: wire.UUID{1}, Index: 1}: true} {
-		if l := crashWithoutFirstSegment(t, position); l.Start() == 0 || (l.Suspect() != "") != wantSuspect {
-			t.Errorf("with the position %v, the log starts at %d, and is suspect for %q", position, l.Start(), l.Suspect())
+		if l := crashWithoutFirstSegment(t, position); l.PresentStart() == 0 || (l.Suspect() != "") != wantSuspect {
+			t.Errorf("with the position %v, the log starts at %d, and is suspect for %q", position, l.PresentStart(), l.Suspect())
+		}
+	}
+}
+
+func TestMissingRecordsAreAwaitedAcrossRestarts(t *testing.T) {
+	o := options(newFS(t))
+	o.LogOptions = func(Replica) storage.Options { return storage.Options{SegmentBytes: 1024, KeepOld: true} }
+	o.Schedule = func(*storage.Log) {}
+	o.CopyMissing = func(context.Context, wire.TopicIDPartition, storage.Wanted) (storage.Copied, error) {
+		return storage.Copied{}, errors.New("broker 2 is down")
+	}
+	d, _ := mustOpen(t, o)
+	if err := d.Add(firstReplica); err != nil {
+		t.Fatal(err)
+	}
+	l := appendTo(t, d, firstReplica, 40)
+	if err := errors.Join(d.Close(), o.FS.Remove(storage.SegmentFile(l.Dir(), 0))); err != nil {
+		t.Fatal(err)
+	}
+	for start := range 2 {
+		d, _ = mustOpen(t, o)
+		l = d.Log(firstReplica.Key())
+		d.RepairNow()
+		if damages := d.Damages()[firstReplica.Key()]; l.Start() != 0 || len(damages) != 1 || !errors.Is(damages[0].Err, storage.ErrMissing) {
+			t.Errorf("start %d: the log starts at %d, and has the damages %+v; want 0, and missing records", start, l.Start(), damages)
+		}
+		if err := errors.Join(l.Accept(), d.CheckpointNow(), d.Close()); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

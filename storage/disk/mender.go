@@ -214,6 +214,8 @@ func (m *mender) mend(s *suspicion, current suspicion) {
 		m.remove(s)
 	case current.damage == nil:
 		m.verify(r, s)
+	case s.at == missingAt:
+		m.refill(r, s, current)
 	case !errors.Is(current.err, storage.ErrNotSealed) && m.isGone(r, s.at):
 		m.remove(s)
 		d.cleaner.clearFault(s.replica)
@@ -317,7 +319,11 @@ func (m *mender) retryLater(s *suspicion, err error) {
 	if errors.Is(err, storage.ErrNotSealed) {
 		s.due = m.d.options.Now().Add(notSealedRetryPause)
 	} else {
-		s.pause = backoff.Double(s.pause, time.Second, maxRepairRetryPause) // no jitter: failures are counted
+		longest := maxRepairRetryPause
+		if s.at == missingAt {
+			longest = maxRefillRetryPause
+		}
+		s.pause = backoff.Double(s.pause, time.Second, longest) // no jitter: failures are counted
 		s.due = m.d.options.Now().Add(s.pause)
 		s.failures++
 	}

@@ -53,6 +53,9 @@ func Open(o Options) (*Disk, Report, error) {
 	if o.Room != nil {
 		o.Room.OnLow(d.freeDeleted)
 	}
+	for _, r := range d.replicasByName() {
+		d.mender.noteMissing(r)
+	}
 	if o.Schedule == nil {
 		d.maintainer.start()
 	}
@@ -340,6 +343,7 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 	if d.options.OnDeletion != nil {
 		config.OnDeletion = func(deletion storage.Deletion) { d.options.OnDeletion(e.Replica, deletion) }
 	}
+	config.OnMissing = func() { d.mender.noteMissing(r) }
 	config.OnDamage = func(error) { d.CheckWholeLog(key) }
 	log, recovery, err := storage.Open(config, d.options.LogOptions(e.Replica))
 	if err != nil {

@@ -48,6 +48,9 @@ type Options struct {
 	// damaged segment. It returns [ErrNoCopy] if there is no other replica in sync. nil: there is
 	// never such a replica.
 	CopyRecords func(context.Context, wire.TopicIDPartition, storage.Wanted) (storage.Copied, error)
+	// CopyMissing is CopyRecords for records whose files are lost. It reports them as deleted only if
+	// no other replica has them, in sync or not. nil: there is never another replica.
+	CopyMissing func(context.Context, wire.TopicIDPartition, storage.Wanted) (storage.Copied, error)
 	// OnDamage is called, if it is not nil, after a damaged range was repaired. If a range cannot
 	// be repaired for now, OnDamage is called once for that too. In both cases the log stays in
 	// use.

@@ -21,6 +21,8 @@ type Receiver struct {
 	IsReliedOn bool
 	// TierEnd is the offset below which only a bucket has the records. The log cannot be truncated below it.
 	TierEnd wire.Offset
+	// MissesOnlyStart means that the log has lost its oldest files, and is otherwise intact.
+	MissesOnlyStart bool
 }
 
 // Offer is a source's answer to the position of a receiver.

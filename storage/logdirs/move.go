@@ -48,6 +48,9 @@ func (s *Set) Move(key wire.TopicIDPartition, path string) error {
 	if why := source.Suspect(); why != "" {
 		return fmt.Errorf("%w: it is being repaired: %s", ErrCannotMove, why)
 	}
+	if _, _, isMissing := source.Missing(); isMissing {
+		return fmt.Errorf("%w: it is being repaired: %w", ErrCannotMove, storage.ErrMissing)
+	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	m := &move{replica: replicas[at], path: path, stop: cancel}
 	s.mu.Lock()

@@ -343,7 +343,7 @@ func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 		LogOptions: func(r disk.Replica) storage.Options {
 			return placement.TopicSettings(*d.opts.Settings, d.opts.Metadata.Image(), r.Topic).Log
 		},
-		CopyRecords: d.copyRecords, OnDamage: d.logDamage, AllInSync: d.allInSync,
+		CopyRecords: d.copyRecords, CopyMissing: d.copyMissing, OnDamage: d.logDamage, AllInSync: d.allInSync,
 		OnUncleanable: func(id wire.TopicIDPartition, err error) {
 			d.opts.Log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has room, after damage in the log was repaired, and at least every ten minutes", "topic", d.topicName(id.Topic), "partition", id.Partition, "error", err)
 		},

@@ -10,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -53,6 +54,48 @@ func (d *Directories) copyRecords(ctx context.Context, key wire.TopicIDPartition
 		errs = errs[1:]
 	}
 	return storage.Copied{}, errors.Join(errs...)
+}
+
+// copyMissing implements [disk.Options.CopyMissing]. It copies only from the ISR, whose logs have the
+// history of the leader's. But any other replica may still return with the records.
+func (d *Directories) copyMissing(ctx context.Context, key wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
+	m := d.opts.Metadata.Image()
+	t := m.TopicByID(key.Topic)
+	if agent := d.opts.Agent(); agent == nil || !agent.Alive() || t == nil || int(key.Partition) >= len(t.Partitions) {
+		return storage.Copied{}, errors.New("this broker does not know the present replicas yet")
+	}
+	p := &t.Partitions[key.Partition]
+	lowest := q.UpTo
+	var errs []error
+	for _, id := range p.Replicas {
+		b := m.Broker(id)
+		if id == d.opts.Dir.Broker || b == nil {
+			continue
+		}
+		if m.Level() < metadata.LevelOfLogDescriptions {
+			return storage.Copied{}, &metadata.LevelTooLowError{Needs: metadata.LevelOfLogDescriptions, Finalized: m.Level()}
+		}
+		if b.Fenced {
+			errs = append(errs, fmt.Errorf("broker %d is down", id))
+			continue
+		}
+		c, err := d.opts.Client.CopyRecords(ctx, b, key, storage.WantedStart)
+		switch {
+		case err != nil:
+		case c.Source.Start > q.From:
+			lowest = min(lowest, c.Source.Start)
+			continue
+		case !slices.Contains(p.ISR, id):
+			err = fmt.Errorf("broker %d is not in sync", id)
+		default:
+			if c, err = d.opts.Client.CopyRecords(ctx, b, key, q); err == nil && c.Source.Start <= q.From {
+				return c, nil
+			}
+			err = cmp.Or(err, fmt.Errorf("broker %d has just deleted the records", id))
+		}
+		errs = append(errs, err)
+	}
+	return storage.Copied{Source: &logcopy.Description{Start: lowest}}, errors.Join(errs...)
 }
 
 // logDamage implements [disk.Options.OnDamage].

@@ -99,8 +99,8 @@ func ReplicaStates(d *logdirs.Set, list []wire.TopicIDPartition) []control.Repli
 		// A replica without its oldest segments is not eligible, but leads without an operator if none is.
 		// People remove such files to free a disk, and that must not take the partition offline.
 		isDamaged := log.Suspect() != "" && !storage.Deleter{Log: log}.HasOnlyLostStart()
-		out[i] = control.ReplicaState{LastEpoch: wire.NoLeaderEpoch, Start: log.Start(), End: log.Intact(), Suspect: isDamaged, EpochStarts: log.EpochStarts(maxEpochStarts)}
-		if end := log.Intact(); end > log.Start() {
+		out[i] = control.ReplicaState{LastEpoch: wire.NoLeaderEpoch, Start: log.PresentStart(), End: log.Intact(), Suspect: isDamaged, EpochStarts: log.EpochStarts(maxEpochStarts)}
+		if end := log.Intact(); end > log.PresentStart() {
 			out[i].LastEpoch = log.EpochAt(end - 1)
 		}
 	}
@@ -124,7 +124,7 @@ func AddTrims(states []control.ReplicaState, d *logdirs.Set, image *metadata.Ima
 		if log == nil || topic == nil {
 			continue
 		}
-		states[i].HasLostStart = storage.Deleter{Log: log}.HasOnlyLostStart()
+		states[i].HasLostStart = storage.Receiver{Log: log}.State().MissesOnlyStart
 		isStored, mayBeRetention := storage.Deleter{Log: log}.StartOrigin()
 		// Without a retention of the topic, a wrong flag of this node may have emptied the log.
 		own := image.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic.Name})

@@ -16,7 +16,7 @@ import (
 // recordReadFailure notes that a part of a log could not be read. If the log seems to be damaged
 // there, it is checked and repaired.
 func (b *Broker) recordReadFailure(operation string, p *replica.Partition, at wire.Offset, err error) {
-	if errors.Is(err, storage.ErrRemote) { // its reader has logged it, and the disk has no fault
+	if isReportedElsewhere(err) {
 		return
 	}
 	b.Faults.Record(operation, p.Name, err, "offset", at)
@@ -25,11 +25,32 @@ func (b *Broker) recordReadFailure(operation string, p *replica.Partition, at wi
 	}
 }
 
+// isReportedElsewhere reports whether the error of a read is no new fault of the disk. The reader of a tier
+// logs its errors itself, and health names missing records for as long as they are missing.
+func isReportedElsewhere(err error) bool {
+	return errors.Is(err, storage.ErrRemote) || errors.Is(err, storage.ErrMissing)
+}
+
+// describeMissing returns a text for operators about records whose files are lost.
+func describeMissing(p wire.TopicPartition, d disk.Damage) string {
+	text := fmt.Sprintf("the files with the records from offset %d to %d are missing on this broker", d.From, d.To-1)
+	if d.RepairError == nil || errors.Is(d.RepairError, storage.ErrNotSealed) {
+		return text + ", and are being copied from another replica"
+	}
+	return fmt.Sprintf("%s, and cannot be copied yet (%v). Consumers of these records wait. Start the brokers with the other replicas. "+
+		"To give the records up on all replicas, run 'kraftgo topic trim %s --partition %d --until offset:%d --yes'",
+		text, d.RepairError, escape.Word(p.Topic), p.Partition, d.To)
+}
+
 // describeDamage returns a text for operators about the damaged ranges of a log; "": there are
 // none.
 func describeDamage(p wire.TopicPartition, damages []disk.Damage) string {
 	var texts []string
 	for _, d := range damages {
+		if errors.Is(d.Err, storage.ErrMissing) {
+			texts = append(texts, describeMissing(p, d))
+			continue
+		}
 		text := fmt.Sprintf("records from offset %d to %d are damaged on this broker, and are being repaired: %v", d.From, d.To-1, d.Err)
 		if d.RepairError != nil && (p.Topic == control.OffsetsTopic || p.Topic == control.TransactionTopic) {
 			text = fmt.Sprintf("records from offset %d to %d are damaged on this broker (%v), and cannot be repaired yet (%v). If a replica that is down has them, start it. If none has, the coordinator goes on without them, but refuses the offsets and transactional ids whose last records were there. 'kraftgo group reset' gives such a group new offsets. To go on with the older state of all, stop the node and run 'kraftgo storage repair'",

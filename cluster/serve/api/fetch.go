@@ -312,7 +312,7 @@ func isRefusal(code wire.ErrorCode) bool {
 func (f *fetch) noteFollower(o *fetched, t *replica.FetchTarget) {
 	switch {
 	case (o.code == wire.ErrOffsetOutOfRange || o.code == wire.ErrOffsetMovedToTieredStorage) && o.partition != nil:
-		o.code, o.logStart = wire.ErrOffsetOutOfRange, o.partition.Log().Start() // where the follower can begin again
+		o.code, o.logStart = wire.ErrOffsetOutOfRange, o.partition.Log().PresentStart() // where the follower can begin again
 		f.addSeed(o)
 	case o.code != wire.ErrNone, o.isDiverging, f.hasReadOnce:
 	default:

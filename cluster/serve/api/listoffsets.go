@@ -1,7 +1,6 @@
 package api
 
 import (
-	"errors"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -253,7 +252,7 @@ func maxTimestampFrom(h batch.Header, start wire.Offset, maxBytes int) (o wire.O
 func (b *Broker) timestampOffset(p *replica.Partition, limit wire.Offset, a *message.ListOffsetsResponsePartition, get func() (storage.Slice, error), find func(batch.Header, int) (wire.Offset, wire.Timestamp, bool, error)) (next wire.Offset, missed bool) {
 	slice, err := get()
 	if err != nil {
-		if !errors.Is(err, storage.ErrRemote) { // which is no fault of the disk
+		if !isReportedElsewhere(err) {
 			b.Faults.Record("look-up by timestamp", p.Name, err)
 		}
 		a.ErrorCode = wire.ErrKafkaStorageError

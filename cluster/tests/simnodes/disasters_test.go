@@ -29,6 +29,8 @@ var disasters = map[string]func(*historyRun){
 	"open commits":      refillUnderTransactions,
 	"lost segment":      loseFirstSegments,
 	"lost oldest files": loseOldestFiles,
+	"lost leader files": loseLeadersFiles,
+	"erasure":           eraseUnderPowerLoss,
 	"flipped metadata":  flipMetadataBits,
 	"partial copy":      copyPastDamage,
 }

@@ -4,7 +4,9 @@ package simnodes
 
 import (
 	"context"
+	"errors"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -95,4 +97,39 @@ func loseOldestFiles(h *historyRun) {
 	log := x.replica(topic, 0).Log()
 	h.endAll(false, func() { h.removeFirstSegments(x, log) })
 	h.startInAnyOrder(slices.Clone(h.nodes), 100*time.Millisecond)
+}
+
+// loseLeadersFiles removes the oldest files of the only replica that may lead. That costs no record,
+// whatever the third replica has lost, and whichever node returns first.
+func loseLeadersFiles(h *historyRun) {
+	h.write(6)
+	h.awaitInSync()
+	topic := h.newest().Topic(untieredTopic)
+	leader, intact, third := h.drawOrder()
+	logs := map[*simNode]*storage.Log{leader: leader.replica(topic, 0).Log(), third: third.replica(topic, 0).Log()}
+	intact.stop()
+	h.write(1) // the intact replica is not eligible afterwards
+	third.stop()
+	leader.stop()
+	h.removeFirstSegments(leader, logs[leader])
+	if h.random.IntN(2) == 0 {
+		h.removeFirstSegments(third, logs[third])
+	} else {
+		h.note("node %d loses the whole log", third.number)
+		files := third.disk.CurrentFiles()
+		h.must(errors.Join(files.RemoveAll(logs[third].Dir()), files.SyncDir(path.Dir(logs[third].Dir()))))
+	}
+	leader.start(asMember)
+	third.start(asMember)
+	h.pause(h.between(0, 40*time.Second))
+	if h.healthProblem() == "" {
+		h.must(errors.New("the cluster is healthy, though only a stopped node has some records"))
+	}
+	h.interrupt([]*simNode{leader, third}[h.random.IntN(2)])
+	intact.start(asMember)
+	h.interrupt(leader)
+	h.awaitInSync()
+	h.wait(time.Minute, "all replicas have their oldest records", func() bool {
+		return !slices.ContainsFunc(h.nodes, func(x *simNode) bool { return x.replica(topic, 0).Log().LocalStart() > 0 })
+	})
 }

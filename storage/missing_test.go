@@ -1,0 +1,215 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/kraftgo/kraftgo/storage/clean"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/batch"
+)
+
+var refillOptions = Options{SegmentBytes: 1024, KeepOld: true, SharedRemoval: true}
+
+// transactionalLog returns a log with several leader epochs, whose transactions span segments.
+func transactionalLog(t *testing.T, fs vfs.FS, k *testKeeper, seed uint64) *Log {
+	l, _ := testLog(t, fs, k, refillOptions)
+	random := rand.New(rand.NewPCG(seed, 0))
+	var sequences [2]wire.Sequence
+	add := func(b testBatch) {
+		if _, code, err := l.AppendAsLeader(Append{Batches: b.encode(), LeaderEpoch: wire.LeaderEpoch(l.End() / 25), Origin: originOf(b)}); code != 0 || err != nil {
+			t.Fatalf("append at %d: %v, %v", l.End(), code, err)
+		}
+	}
+	for range 6 {
+		for range 10 {
+			id := random.IntN(2)
+			add(testBatch{idPlusOne: wire.ProducerID(id + 1), sequence: sequences[id], transactional: true, records: 2, valueBytes: 20})
+			sequences[id] += 2
+		}
+		for id := range wire.ProducerID(2) {
+			add(testBatch{idPlusOne: id + 1, marker: []string{"commit", "abort"}[random.IntN(2)]})
+		}
+	}
+	if _, err := l.Checkpoint(); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// committedBatches returns the offsets of the batches that a read_committed consumer keeps.
+func committedBatches(t *testing.T, l *Log) (offsets []wire.Offset) {
+	t.Helper()
+	for from := l.Start(); from < l.End(); {
+		part, code, err := l.Tiers().ReadAny(Request{From: from, UpTo: l.End(), MaxBytes: 1, MinOneBatch: true, IsCommitted: true})
+		if code != 0 || err != nil {
+			t.Fatalf("read from %d: %v, %v", from, code, err)
+		}
+		h, err := part.Slice.ReadBatch()
+		if part.Slice.Release(); err != nil {
+			t.Fatal(err)
+		}
+		isAborted := slices.ContainsFunc(part.Aborted, func(a AbortedTransaction) bool {
+			return a.ProducerID == h.ProducerID() && a.FirstOffset <= h.BaseOffset()
+		})
+		if from = h.NextOffset(); !isAborted && !h.Control() && h.Count() > 0 {
+			offsets = append(offsets, h.BaseOffset())
+		}
+	}
+	return offsets
+}
+
+// loseOldestFiles closes a log, removes its first segments, and opens it again.
+func loseOldestFiles(t *testing.T, l *Log, fs vfs.FS, k *testKeeper, count int) *Log {
+	t.Helper()
+	lost, options := l.currentSegments()[:count], l.Options()
+	err := l.Close()
+	for _, s := range lost {
+		err = errors.Join(err, fs.Remove(s.LogName))
+	}
+	if err := errors.Join(err, fs.SyncDir(l.Dir())); err != nil {
+		t.Fatal(err)
+	}
+	k.kept.RecoveryPoint = l.End()
+	return openListed(t, fs, k, options)
+}
+
+func openListed(t *testing.T, fs vfs.FS, k *testKeeper, o Options) *Log {
+	t.Helper()
+	c := testConfig(fs, k)
+	c.Listed = true
+	l, _, err := Open(c, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(l.Abandon)
+	return l
+}
+
+func refillFrom(l, source *Log) error {
+	_, err := l.Refill(Repair{Limit: l.End(), Copy: func(q Wanted) (Copied, error) { return Source{source}.Copy(q, source.End()) }})
+	return err
+}
+
+// The power fails at each step of the copy. The log then has no gap, and the next attempt completes it.
+func TestMissingRecordsAreCopiedBack(t *testing.T) {
+	for seed := range uint64(3) {
+		source := transactionalLog(t, testFS(t), &testKeeper{}, seed)
+		fs, k, random := testFS(t), &testKeeper{}, rand.New(rand.NewPCG(seed, 1))
+		type crash struct {
+			fs   *vfs.Mem
+			kept Kept
+		}
+		var crashes []crash
+		injected := vfs.Inject(fs, func(op vfs.Op, _ string) error {
+			if crashes != nil && op != vfs.OpRead {
+				crashes = append(crashes, crash{fs.Crash(random), k.kept})
+			}
+			return nil
+		})
+		l := loseOldestFiles(t, transactionalLog(t, fs, k, seed), injected, k, 3)
+		if _, _, err := l.Tiers().ReadAny(Request{From: 0, UpTo: l.End(), MaxBytes: 1000}); l.Start() != 0 || !errors.Is(err, ErrMissing) {
+			t.Fatalf("the log starts at %d, and a read there returns %v; want 0 and ErrMissing", l.Start(), err)
+		}
+		if _, err := l.BatchAtTimestamp(0, 0); !errors.Is(err, ErrMissing) {
+			t.Errorf("a look-up of the earliest time returns %v, want ErrMissing", err)
+		}
+		check := func(l *Log) {
+			if err := refillFrom(l, source); err != nil {
+				t.Fatal(err)
+			}
+			if !bytes.Equal(readAll(t, l, 0, l.End(), 1<<20), readAll(t, source, 0, source.End(), 1<<20)) || !slices.Equal(l.EpochStarts(99), source.EpochStarts(99)) {
+				t.Fatalf("the log differs from its source; its epochs are %v, want %v", l.EpochStarts(99), source.EpochStarts(99))
+			}
+			if got, want := committedBatches(t, l), committedBatches(t, source); !slices.Equal(got, want) {
+				t.Fatalf("the committed batches are %v, want %v", got, want)
+			}
+		}
+		crashes = []crash{}
+		check(l)
+		if got, want := len(l.currentSegments()), len(source.currentSegments()); got != want {
+			t.Errorf("the log has %d segments, want %d", got, want)
+		}
+		for _, c := range crashes {
+			check(openListed(t, c.fs, &testKeeper{c.kept}, refillOptions))
+		}
+	}
+}
+
+// The copy has never seen the first records of the transactions that are open at its first file.
+func TestACopyThatBeganLateGetsNoAbortedRecordsBack(t *testing.T) {
+	for seed := range uint64(8) {
+		source := transactionalLog(t, testFS(t), &testKeeper{}, seed)
+		l, _ := testLog(t, testFS(t), &testKeeper{}, refillOptions)
+		begin := source.currentSegments()[2].Base
+		err := errors.Join(l.TruncateFullyAndStartAt(begin), Receiver{l}.MarkMissing(0))
+		err = errors.Join(err, Receiver{l}.Apply(logcopy.Decision{Kind: logcopy.Continue}, readAll(t, source, begin, source.End(), 1<<20), nil))
+		if err := errors.Join(err, refillFrom(l, source)); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := committedBatches(t, l), committedBatches(t, source); !slices.Equal(got, want) {
+			t.Errorf("seed %d: the committed batches are %v, want %v", seed, got, want)
+		}
+	}
+}
+
+func TestOnlyRecordsThatNoReplicaHasAreGivenUp(t *testing.T) {
+	for _, sourceStart := range []wire.Offset{5, 100} { // within a batch, and past the missing records
+		source := transactionalLog(t, testFS(t), &testKeeper{}, 1)
+		fs, k := testFS(t), &testKeeper{}
+		l := loseOldestFiles(t, transactionalLog(t, fs, k, 1), fs, k, 2)
+		if _, err := (Source{l}).Copy(Wanted{From: 0, UpTo: 10, Described: true}, l.End()); !errors.Is(err, ErrMissing) {
+			t.Errorf("a repair of another replica gets %v, want ErrMissing and no claim of a deletion", err)
+		}
+		want := min(sourceStart, l.LocalStart())
+		_, err := source.SetLogStart(sourceStart)
+		if err := errors.Join(err, refillFrom(l, source)); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, isMissing := l.Missing(); isMissing || l.Start() != want || k.kept.LogStart != want {
+			t.Errorf("the log starts at %d, has stored %d, and misses records: %t; want %d", l.Start(), k.kept.LogStart, isMissing, want)
+		}
+	}
+}
+
+func TestMissingRecordsOfACompactedLogAreCopiedBack(t *testing.T) {
+	var logs [2]*Log
+	fs, k := testFS(t), &testKeeper{}
+	options := refillOptions
+	options.Compaction = &Compaction{}
+	logs[0], _ = testLog(t, testFS(t), &testKeeper{}, options)
+	logs[1], _ = testLog(t, fs, k, options)
+	var b batch.Builder
+	for _, l := range logs {
+		for i := range 100 {
+			b.Reset(batch.Template{})
+			err := b.Append(1000, []byte{byte(min(i%3, 1) * i)}, []byte("value"), nil) // each third record has the same key
+			h, finishErr := b.Finish()
+			_, _, appendErr := l.AppendAsLeader(Append{Batches: h, LeaderEpoch: 1})
+			_, checkpointErr := l.Checkpoint()
+			if err := errors.Join(err, finishErr, appendErr, checkpointErr); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	source := logs[0]
+	if _, err := source.Clean(Cleaning{Limit: source.End(), Keys: clean.NewOffsetMap(1<<16, clean.Seed{})}); err != nil {
+		t.Fatal(err)
+	}
+	l := loseOldestFiles(t, logs[1], fs, k, 2)
+	to := l.LocalStart()
+	if err := refillFrom(l, source); err != nil {
+		t.Fatal(err)
+	}
+	below := func(list []wire.Offset) []wire.Offset {
+		return slices.DeleteFunc(list, func(o wire.Offset) bool { return o >= to })
+	}
+	if got, want := below(committedBatches(t, l)), below(committedBatches(t, source)); !slices.Equal(got, want) || len(want) == int(to) {
+		t.Errorf("the log has the batches %v, want %v with gaps", got, want)
+	}
+}
