@@ -43,6 +43,7 @@ type Log struct {
 	// missingFrom is the start of the log if the records from there to `start` are missing, and
 	// otherwise noOffset. It changes under mu. A log with missing records has a segment, and no tier.
 	missingFrom observedInt64
+	hole        atomic.Pointer[offsetRange] // that was found and is not refilled yet; nil: none
 	durable     atomic.Int64
 	// end is stored after readers can read the bytes below it.
 	end   atomic.Int64
@@ -53,6 +54,7 @@ type Log struct {
 	segments        atomic.Pointer[[]*logSegment]
 	compacted       compactionState
 	isRemovalShared atomic.Bool // Options.SharedRemoval of a compacted log, for goroutines that do not hold mu
+	isCompactionOn  atomic.Bool // Options.Compaction is set, likewise
 	epochs          epochCache
 	epochEnds       logcopy.EpochEnds // the method EpochEndOffset, made once since a method value allocates
 	transactions    transactionTable
@@ -143,7 +145,7 @@ func (l *Log) SetOptions(o Options) error {
 	isEmpty := l.Size() == 0 && len(l.mu.producers.states) == 0
 	mustSync := previous.Replicated && !o.Replicated && l.syncer.dirty
 	l.mu.options = o
-	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
+	l.publishOptions(o)
 	var err error
 	if l.checkOpenLocked() == nil {
 		err = l.Tiers().markLocked()
@@ -156,6 +158,12 @@ func (l *Log) SetOptions(o Options) error {
 		l.RequestSync()
 	}
 	return err
+}
+
+// publishOptions stores the options that goroutines need which do not hold mu.
+func (l *Log) publishOptions(o Options) {
+	l.isCompactionOn.Store(o.Compaction != nil)
+	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
 }
 
 // Dir returns the partition's directory.

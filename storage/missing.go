@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
-	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
 // A log whose oldest files are lost keeps its start. Otherwise its followers would take the loss for a
@@ -14,11 +12,15 @@ import (
 // first file are missing, until Refill has copied them or the start has risen past them.
 //
 // No file says so. Open finds it again, since the stored start is below the first segment.
+//
+// A lost file between two others leaves a hole: the segment before it ends without a batch. A read finds
+// that, or the scrubber. Compaction leaves the same in logs of Apache Kafka, so only logs that are not
+// compacted count as having holes.
 
 // ErrMissing is the error of a read of records that are missing.
 var ErrMissing = errors.New("the files with these records are missing")
 
-// Missing returns the range of the missing records. ok is false if none is missing.
+// Missing returns the range of the records that are missing at the start. ok is false if there are none.
 func (l *Log) Missing() (from, to wire.Offset, ok bool) {
 	to = l.LocalStart() // first, since a refill lowers it before it resets missingFrom
 	from = wire.Offset(l.missingFrom.Load())
@@ -78,122 +80,52 @@ func (r Receiver) MarkMissing(from wire.Offset) error {
 	return nil
 }
 
-// Refill copies the missing records from other replicas, while readers and appends go on. If r.Copy says
-// that no replica has the oldest of them, Refill gives these up, and raises the start of the log. It
-// returns [ErrNotSealed] while r.Limit is below the first file.
-func (l *Log) Refill(r Repair) (hasCopied bool, err error) {
-	l.waitingRepairs.Add(1)
-	l.cleaning.Lock()
-	defer l.cleaning.Unlock()
-	l.waitingRepairs.Add(-1)
-	w := repairer{log: l, read: r.Copy}
-	l.mu.Lock()
-	w.noteStateLocked(r.Limit)
-	_, _, isMissing := l.Missing()
-	segments := l.currentSegments()
-	l.mu.Unlock()
-	if !isMissing {
-		return false, nil
+// offsetRange is the offsets from `from` up to, and without, `to`.
+type offsetRange struct{ from, to wire.Offset }
+
+// ToRefill returns the records that [Log.Refill] would copy: those of [Log.Missing], or else of the hole
+// that was found last.
+func (l *Log) ToRefill() (from, to wire.Offset, ok bool) {
+	if from, to, ok = l.Missing(); ok {
+		return from, to, true
 	}
-	to := segments[0].Base
-	if to > r.Limit {
-		return false, ErrNotSealed
+	if hole := l.hole.Load(); hole != nil {
+		return hole.from, hole.to, true
 	}
-	w.isDescribed = true
-	hasCopied, err = w.refill(to)
-	if err == errUnknownTransaction {
-		// The log's index of aborted transactions may lack it. No index is needed for records that are left out.
-		w.abortedBelow, w.isCompacted = to, true
-		hasCopied, err = w.refill(to)
-	}
-	if err != nil {
-		return false, fmt.Errorf("copy the missing records of %s: %w", l.config.Dir, err)
-	}
-	return hasCopied, nil
+	return 0, 0, false
 }
 
-var errUnknownTransaction = errors.New("a transaction reaches from the missing records into the log, which does not know where it began")
-
-// refill writes the records below an offset into new segments, and attaches these to the log.
-func (w *repairer) refill(to wire.Offset) (hasCopied bool, _ error) {
-	l := w.log
-	first, err := w.readFirstMissing(to)
-	if err != nil || first == nil {
-		return false, err
+// holeAfter returns the hole between a segment and the next one, or nil.
+func (l *Log) holeAfter(segments []*logSegment, i int) (*offsetRange, error) {
+	if i+1 >= len(segments) || l.isCompactionOn.Load() || l.CleanedTo() > segments[i].Base {
+		return nil, nil
 	}
-	b := newBridge(l, first.from, to)
-	defer b.Close()
-	b.producers.settle(first.from, w.abortedBelow)
-	m := logcopy.NewMending(l.Compacted(), first.from, to, true)
-	whole := l.newSegment(0) // the first batch may begin below the start
-	whole.SetEnd(to)
-	part := first.Copied
-	for next := first.from; ; {
-		if part.Source.Start > next || m.Add(part.compaction()) != logcopy.Fits {
-			return false, fmt.Errorf("%w: it has just deleted them, or is not compacted far enough", ErrUnfit)
-		}
-		if _, err := w.checkPart(&part, next, whole); err != nil {
-			return false, fmt.Errorf("%w: %w", ErrUnfit, err)
-		}
-		if err := b.Add(part.Batches); err != nil {
-			return false, err
-		}
-		if next = part.Next; next == to {
-			break
-		}
-		if part, err = w.read(w.wantedOf(next, to, &m)); err != nil {
-			return false, err
-		}
+	s, next := segments[i], segments[i+1]
+	end, err := s.ReadEnd()
+	if err != nil || end >= next.Base || next.End()-end > maxSegmentSpan || next.Base <= l.Start() {
+		return nil, err
 	}
-	if b.next < to { // as in copyBatches
-		h, err := batch.Empty(to-1, to, max(l.EpochAt(to-1), part.Source.EpochAt(to-1)))
-		if err == nil {
-			err = b.Add(h)
-		}
-		if err != nil {
-			return false, err
-		}
-	}
-	if b.hasUnknownTransaction() {
-		return false, errUnknownTransaction
-	}
-	after := m.Result()
-	after.CleanedTo = min(after.CleanedTo, l.CleanedTo())
-	if err := l.whileUncut(w.cuts, func() error { return w.storeBeforeReplacing(after) }); err != nil {
-		return false, err
-	}
-	return true, b.attach(func() (start wire.Offset, ok bool) {
-		start, _, ok = l.Missing() // the start may have risen meanwhile
-		return start, ok && l.mu.truncations == w.cuts
-	})
+	// A wrong last offset in the last header would look the same.
+	return &offsetRange{max(end, l.Start()), next.Base}, s.VerifyBatchBefore(end)
 }
 
-// missingPart is a part that was requested from an offset on.
-type missingPart struct {
-	Copied
-	from wire.Offset
+// checkNoHole returns an error if there is a hole after a segment, and has it refilled.
+func (l *Log) checkNoHole(segments []*logSegment, i int) error {
+	hole, err := l.holeAfter(segments, i)
+	if hole == nil || err != nil {
+		return err
+	}
+	if l.hole.CompareAndSwap(nil, hole) && l.config.OnMissing != nil {
+		l.config.OnMissing()
+	}
+	return &holeError{*hole}
 }
 
-// readFirstMissing returns the first part of the missing records that another replica has, and gives up
-// the records before it. The part is nil if no record is missing any more.
-func (w *repairer) readFirstMissing(to wire.Offset) (*missingPart, error) {
-	l := w.log
-	for {
-		from, _, isMissing := l.Missing()
-		if !isMissing {
-			return nil, nil
-		}
-		m := logcopy.NewMending(l.Compacted(), from, to, true)
-		part, err := w.read(w.wantedOf(from, to, &m))
-		if err != nil {
-			return nil, err
-		}
-		if part.Source.Start <= from {
-			return &missingPart{part, from}, nil
-		}
-		code, err := Deleter{l, DeletedAsMissing}.SetLogStart(min(part.Source.Start, l.LocalStart()))
-		if err != nil || code != wire.ErrNone {
-			return nil, errors.Join(err, ErrLogChanged)
-		}
-	}
+// holeError is the error of a read that has met a hole. It wraps [ErrMissing].
+type holeError struct{ offsetRange }
+
+func (e *holeError) Error() string {
+	return fmt.Sprintf("offsets %d to %d: %v", e.from, e.to-1, ErrMissing)
 }
+
+func (e *holeError) Unwrap() error { return ErrMissing }

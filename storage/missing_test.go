@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/storage/clean"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -211,5 +213,76 @@ func TestMissingRecordsOfACompactedLogAreCopiedBack(t *testing.T) {
 	}
 	if got, want := below(committedBatches(t, l)), below(committedBatches(t, source)); !slices.Equal(got, want) || len(want) == int(to) {
 		t.Errorf("the log has the batches %v, want %v with gaps", got, want)
+	}
+}
+
+// makeHole closes a log, removes two segments in its middle with all their files or cuts one to nothing, and
+// opens it again.
+func makeHole(t *testing.T, l *Log, fs vfs.FS, k *testKeeper, cuts bool) (_ *Log, from, to wire.Offset) {
+	t.Helper()
+	segments := l.currentSegments()
+	err := l.Close()
+	for _, s := range segments[2:4] {
+		for _, suffix := range append(slices.Clone(segment.Suffixes), format.SnapshotSuffix) {
+			err = errors.Join(err, removeIfExists(fs, s.Path+suffix))
+		}
+	}
+	if cuts {
+		err = errors.Join(err, vfs.WriteFile(fs, segments[2].LogName, nil))
+	}
+	if err := errors.Join(err, fs.SyncDir(l.Dir())); err != nil {
+		t.Fatal(err)
+	}
+	k.kept.RecoveryPoint = l.End()
+	return openListed(t, fs, k, refillOptions), segments[2].Base, segments[4].Base
+}
+
+func TestAHoleIsNoGapAndIsRefilled(t *testing.T) {
+	for seed := range uint64(8) {
+		source := transactionalLog(t, testFS(t), &testKeeper{}, seed)
+		fs, k := testFS(t), &testKeeper{}
+		l, from, to := makeHole(t, transactionalLog(t, fs, k, seed), fs, k, seed%4 > 1)
+		if seed%2 == 0 {
+			if _, _, err := l.Read(from, 1000, l.End(), true); !errors.Is(err, ErrMissing) {
+				t.Fatalf("seed %d: a read in the hole returns %v, want ErrMissing", seed, err)
+			}
+		} else if _, _, err := l.VerifySegment(from, nil); err != nil {
+			t.Fatal(err)
+		}
+		if gotFrom, gotTo, _ := l.ToRefill(); gotFrom != from || gotTo != to {
+			t.Fatalf("seed %d: the log misses %d to %d, want %d to %d", seed, gotFrom, gotTo, from, to)
+		}
+		if err := refillFrom(l, source); err != nil {
+			t.Fatal(err)
+		}
+		for _, l := range []*Log{l, openListed(t, fs.Crash(rand.New(rand.NewPCG(seed, 2))), &testKeeper{k.kept}, refillOptions)} {
+			if !bytes.Equal(readAll(t, l, 0, l.End(), 1<<20), readAll(t, source, 0, source.End(), 1<<20)) {
+				t.Errorf("seed %d: the log differs from its source", seed)
+			}
+			if got, want := committedBatches(t, l), committedBatches(t, source); !slices.Equal(got, want) {
+				t.Errorf("seed %d: the committed batches are %v, want %v", seed, got, want)
+			}
+		}
+	}
+}
+
+func TestAHoleThatNoReplicaCanFillBringsNoAbortedRecordBack(t *testing.T) {
+	for seed := range uint64(8) {
+		fs, k := testFS(t), &testKeeper{}
+		l := transactionalLog(t, fs, k, seed)
+		committed := committedBatches(t, l)
+		l, from, to := makeHole(t, l, fs, k, false)
+		if c, err := (Source{l}).Copy(Wanted{From: from, UpTo: to, Described: true}, l.End()); err != nil || len(c.Batches) > 0 || c.Next != to || c.Source.Start != 0 {
+			t.Fatalf("another replica with the same hole gets %+v and %v, want a gap", c, err)
+		}
+		_, err := l.Refill(Repair{Limit: l.End(), Copy: func(q Wanted) (Copied, error) { return Copied{Source: &logcopy.Description{Start: q.UpTo}}, nil }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := committedBatches(t, l)
+		if slices.ContainsFunc(got, func(o wire.Offset) bool { return !slices.Contains(committed, o) }) ||
+			slices.ContainsFunc(committed, func(o wire.Offset) bool { return o >= to && !slices.Contains(got, o) }) {
+			t.Errorf("seed %d: with a hole from %d to %d, the committed batches are %v, and were %v", seed, from, to, got, committed)
+		}
 	}
 }

@@ -150,7 +150,7 @@ type Config struct {
 	// OnRetention is called after [Log.SetOptions] has changed which segments [Log.Retain]
 	// deletes, or which producers it forgets.
 	OnRetention func()
-	// OnMissing is called by [Receiver.MarkMissing]. It must not block.
+	// OnMissing is called when [Log.ToRefill] has got a range after Open. It must not block.
 	OnMissing func()
 	// OnAppended is called after each append, with the number of bytes written. It must be quick,
 	// and must not call the log.

@@ -196,6 +196,7 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 	if l.fault.Load() != nil {
 		return Slice{}, wire.ErrNone, fmt.Errorf("%w: %w", ErrClosed, l.Err())
 	}
+	current := l.segments.Load()
 	segments := l.currentSegments()
 	if from < l.LocalStart() { // the segments are those after a deletion, and the loop would skip records
 		return Slice{}, l.Tiers().whyAbsent(from), nil
@@ -206,6 +207,12 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 			break
 		}
 		r, err := s.Read(from, maxBytes, upTo, minOneBatch)
+		if err == nil && !r.HasBatch && from < s.End() {
+			err = l.checkNoHole(segments, i)
+		}
+		if err == nil && !r.HasBatch && l.segments.Load() != current { // a refill may have put the batch behind s
+			return l.Read(from, maxBytes, upTo, minOneBatch)
+		}
 		if err != nil {
 			switch {
 			case s.replaced.Load():

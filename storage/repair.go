@@ -27,7 +27,8 @@ type Wanted struct {
 	Described bool
 }
 
-// WantedStart requests no records, but only the first offset that a replica has, in Copied.Source.Start.
+// WantedStart requests no records, but only the offsets that a replica has: from Copied.Source.Start up to
+// Copied.Source.Next. Releases up to 0.7 leave Next at 0.
 var WantedStart = Wanted{From: -1, UpTo: 0, Described: true}
 
 // Copied is a part of the log of another replica.

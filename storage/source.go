@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -47,7 +48,7 @@ const maxCopiedBytes = 4 << 20
 // q.UpTo.
 func (s Source) Copy(q Wanted, highWatermark wire.Offset) (Copied, error) {
 	if q.From == WantedStart.From {
-		return Copied{Source: &logcopy.Description{Start: s.Log.PresentStart()}}, nil
+		return Copied{Source: &logcopy.Description{Start: s.Log.PresentStart(), Next: s.Log.End()}}, nil
 	}
 	// A repair would delete its own copy of records that this log claims to have deleted.
 	if err := s.Log.checkPresent(q.From); err != nil {
@@ -59,6 +60,14 @@ func (s Source) Copy(q Wanted, highWatermark wire.Offset) (Copied, error) {
 	for {
 		segments := s.Log.segments.Load()
 		c, err := s.copyOnce(q, highWatermark)
+		if hole := (*holeError)(nil); errors.As(err, &hole) {
+			// The other replica may have the same hole, and must not wait for this one. It sees a gap,
+			// which no repair of a log without compaction accepts.
+			c, err = Copied{Next: min(hole.to, q.UpTo)}, nil
+			if q.Described {
+				c.Source = &logcopy.Description{Start: s.Log.Start(), Next: c.Next}
+			}
+		}
 		if s.Log.segments.Load() == segments { // otherwise the aborted transactions may not fit the batches
 			return c, err
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
-// Bridge has new first segments for a log that has lost files: those right after its tier, or its oldest
-// ones ([Log.Refill]). A log has no gaps, so it can regain a tier only with these segments. One
+// Bridge has new segments for a log that has lost files: those right after its tier, or those of
+// [Log.Refill]. A log has no gaps, so it can regain a tier only with these segments. One
 // goroutine may use it.
 type Bridge struct {
 	log          *Log
@@ -24,6 +24,7 @@ type Bridge struct {
 	out          *segment.Replacement   // is being written
 	finished     []*segment.Replacement // the segments before out
 	segmentBytes int64
+	before       *logSegment // the segment that the new ones follow; nil: they become the first ones
 
 	epochs       []wire.EpochStart
 	producers    producerTable
@@ -40,6 +41,22 @@ func newBridge(l *Log, from, to wire.Offset) *Bridge {
 	b.producers.states = map[wire.ProducerID]*producerState{}
 	b.transactions.restore(&b.producers)
 	return b
+}
+
+// follow makes the new segments follow one of the log, and finds the transactions that are open there.
+func (b *Bridge) follow(s *logSegment) error {
+	b.before = s
+	earlier := b.log.loadProducersBefore(&b.producers, s.Segment, b.log.CleanedTo())
+	b.transactions.restore(&b.producers)
+	for _, t := range append(earlier, s.Segment) {
+		if _, err := t.VisitBatches(t.Base, b.from, func(h batch.Header, _ int64) error {
+			replayBatch(&b.producers, &b.transactions, &b.staged, h, 0)
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Add takes checked batches in their order. Those before the segment show which transactions are open
@@ -115,9 +132,21 @@ func (p *producerState) continuesAs(later *producerState) bool {
 }
 
 // FillGap stands in for the lost records between the added ones and the log's first file, with
-// batches of a leader epoch. A transaction that may have ended among them is aborted: without a
-// marker, consumers would take it for committed.
+// batches of a leader epoch.
 func (b *Bridge) FillGap(epoch wire.LeaderEpoch) error {
+	if err := b.abortOpenTransactions(func(wire.Offset) wire.LeaderEpoch { return epoch }); err != nil || b.next == b.to {
+		return err
+	}
+	h, err := batch.Empty(b.next, b.to, epoch)
+	if err != nil {
+		return err
+	}
+	return b.Add(h)
+}
+
+// abortOpenTransactions aborts the transactions that may have ended among the lost records after the added
+// ones. Without a marker, consumers would take them for committed.
+func (b *Bridge) abortOpenTransactions(epochAt func(wire.Offset) wire.LeaderEpoch) error {
 	later := b.readLaterProducers()
 	for _, id := range slices.Sorted(maps.Keys(b.producers.states)) {
 		p := b.producers.states[id]
@@ -125,7 +154,7 @@ func (b *Bridge) FillGap(epoch wire.LeaderEpoch) error {
 			continue
 		}
 		marker := batch.Marker{ProducerID: id, ProducerEpoch: p.epoch, CoordinatorEpoch: max(p.coordinatorEpoch, 0)}
-		h, err := batch.BuildMarker(new(batch.Builder), marker, p.lastTimestamp, epoch)
+		h, err := batch.BuildMarker(new(batch.Builder), marker, p.lastTimestamp, epochAt(b.next))
 		if err != nil {
 			return err
 		}
@@ -134,14 +163,7 @@ func (b *Bridge) FillGap(epoch wire.LeaderEpoch) error {
 			return err
 		}
 	}
-	if b.next == b.to {
-		return nil
-	}
-	h, err := batch.Empty(b.next, b.to, epoch)
-	if err != nil {
-		return err
-	}
-	return b.Add(h)
+	return nil
 }
 
 // readLaterProducers returns the producers at the log's first file, or none if that snapshot is lost.
@@ -183,7 +205,8 @@ func (b *Bridge) attach(startLocked func() (wire.Offset, bool)) error {
 	}
 	segments := l.currentSegments()
 	start, ok := startLocked()
-	if !ok || len(segments) == 0 || segments[0].Base != b.to {
+	at := slices.Index(segments, b.before) + 1 // 0 for the first segments
+	if !ok || at == len(segments) || segments[at].Base != b.to || b.before != nil && at == 0 {
 		return ErrLogChanged
 	}
 	if err := b.storeLocked(start); err != nil {
@@ -195,22 +218,42 @@ func (b *Bridge) attach(startLocked func() (wire.Offset, bool)) error {
 		l.bytes.Add(r.Size())
 	}
 	b.finished = nil
+	if b.before != nil {
+		l.insertSegmentsLocked(at, added)
+		return nil
+	}
 	l.setSegments(slices.Concat(added, segments))
 	l.start.Store(int64(start))
 	l.missingFrom.Store(int64(noOffset))
 	return nil
 }
 
+// insertSegmentsLocked puts segments into the hole before the one with an index.
+func (l *Log) insertSegmentsLocked(at int, added []*logSegment) {
+	segments := l.currentSegments()
+	before := segments[at-1]
+	if before.Base == added[0].Base { // it was cut to nothing, and its files are replaced
+		l.setSegments(slices.Concat(segments[:at-1], added, segments[at:]))
+		before.replaced.Store(true)
+		before.RetireFiles()
+		return
+	}
+	l.setSegments(slices.Concat(segments[:at], added, segments[at:]))
+	before.SetEnd(added[0].Base)
+}
+
 // storeLocked renames the .log files last, since the next start ignores the other files without them. It
 // begins with the newest one, so that a crash leaves no gap.
 func (b *Bridge) storeLocked(start wire.Offset) error {
 	l := b.log
-	l.epochs.prepend(b.epochs, b.to)
-	if err := l.writeEpochs(l.epochs.encode()); err != nil {
-		return err
-	}
-	if err := l.saveStartLocked(start); err != nil {
-		return err
+	if b.before == nil {
+		l.epochs.prepend(b.epochs, b.to)
+		if err := l.writeEpochs(l.epochs.encode()); err != nil {
+			return err
+		}
+		if err := l.saveStartLocked(start); err != nil {
+			return err
+		}
 	}
 	for _, r := range b.finished {
 		for _, suffix := range segment.IndexSuffixes {

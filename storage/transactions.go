@@ -152,21 +152,11 @@ type AbortedTransaction = segment.AbortedTransaction
 // The batches below cleanedTo open no transaction (see producerTable.cleanedTo), so the segments
 // that end there are left out.
 func (l *Log) abortedIn(s *segment.Segment, cleanedTo wire.Offset) (entries []segment.AbortedEntry, err error) {
-	p := producerTable{states: map[wire.ProducerID]*producerState{}}
 	var transactions transactionTable
 	var staged staging
 	end := s.End()
-	var earlier []*segment.Segment
-	b, err := vfs.ReadFile(l.config.FS, l.snapshots.path(s.Base), maxSnapshotFileBytes)
-	if err != nil || p.loadSnapshot(b, 0, math.MaxInt64) != nil {
-		p.reset()
-		for _, t := range l.currentSegments() {
-			if t.Base < s.Base && t.End() > cleanedTo {
-				earlier = append(earlier, t.Segment)
-			}
-		}
-	}
-	p.settle(s.Base, cleanedTo)
+	var p producerTable
+	earlier := l.loadProducersBefore(&p, s, cleanedTo)
 	transactions.restore(&p)
 	for _, t := range append(earlier, s) {
 		if _, err := t.VisitBatches(t.Base, end, func(h batch.Header, _ int64) error {
@@ -199,4 +189,21 @@ func replayBatch(p *producerTable, t *transactionTable, staged *staging, h batch
 		}
 	}
 	return aborted
+}
+
+// loadProducersBefore sets p to the producers at the start of a segment. Without a snapshot there, p is
+// empty, and the batches of the returned segments must be applied first. For cleanedTo see abortedIn.
+func (l *Log) loadProducersBefore(p *producerTable, s *segment.Segment, cleanedTo wire.Offset) (earlier []*segment.Segment) {
+	p.states = map[wire.ProducerID]*producerState{}
+	b, err := vfs.ReadFile(l.config.FS, l.snapshots.path(s.Base), maxSnapshotFileBytes)
+	if err != nil || p.loadSnapshot(b, 0, math.MaxInt64) != nil {
+		p.reset()
+		for _, t := range l.currentSegments() {
+			if t.Base < s.Base && t.End() > cleanedTo {
+				earlier = append(earlier, t.Segment)
+			}
+		}
+	}
+	p.settle(s.Base, cleanedTo)
+	return earlier
 }

@@ -48,6 +48,9 @@ func (l *Log) VerifySegment(from wire.Offset, pace func(bytes int) error) (v Ver
 	v.Base, v.End = s.Base, max(c.extent.End, s.Base+1)
 	err = c.run()
 	if err == nil && c.damage == nil && c.isSealed {
+		if c.next < c.extent.End {
+			_ = l.checkNoHole(segments, i) // a hole is refilled, and other errors the check has just ruled out
+		}
 		v.Reindexed, err = c.repairIndexes()
 	}
 	v.Bytes = c.read

@@ -14,6 +14,7 @@ import (
 func (p *Partition) CopyRecords(q storage.Wanted) (c storage.Copied, err error) {
 	log, high := p.log, p.HighWatermark()
 	switch {
+	case q == storage.WantedStart: // a suspect replica may be waiting for the one that asks
 	case log.Suspect() != "":
 		return c, fmt.Errorf("%s: the replica is suspect: %s", p.Name, log.Suspect())
 	case q.From < log.Start() && !q.Described || q.From >= q.UpTo || q.UpTo > high:

@@ -18,7 +18,7 @@ const (
 
 // noteMissing makes the mender copy the records that a log misses, if there are any.
 func (m *mender) noteMissing(r *replica) {
-	from, to, isMissing := r.log.Missing()
+	from, to, isMissing := r.log.ToRefill()
 	if !isMissing {
 		return
 	}
@@ -51,6 +51,7 @@ func (m *mender) refill(r *replica, s *suspicion, current suspicion) {
 		return
 	}
 	m.remove(s)
+	m.noteMissing(r) // a reader may have found the next hole meanwhile
 	if hasCopied {
 		d.rescheduleRetention(r) // the log has older segments now
 		m.finish(s, current)

@@ -74,7 +74,8 @@ func (s *Segment) End() wire.Offset { return wire.Offset(s.end.Load()) }
 // SetSize sets the size of the .log file. It is called only before the segment has readers.
 func (s *Segment) SetSize(size int64) { s.size.Store(size) }
 
-// SetEnd sets the offset past the last record. It is called only before the segment has readers.
+// SetEnd sets the offset past the last record. While the segment has readers, it may only be lowered
+// to the end of its last batch.
 func (s *Segment) SetEnd(end wire.Offset) { s.end.Store(int64(end)) }
 
 // relative returns an offset as the indexes have it, or the nearest value. In a compacted log, the

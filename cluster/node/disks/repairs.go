@@ -75,27 +75,46 @@ func (d *Directories) copyMissing(ctx context.Context, key wire.TopicIDPartition
 		if m.Level() < metadata.LevelOfLogDescriptions {
 			return storage.Copied{}, &metadata.LevelTooLowError{Needs: metadata.LevelOfLogDescriptions, Finalized: m.Level()}
 		}
-		if b.Fenced {
-			errs = append(errs, fmt.Errorf("broker %d is down", id))
-			continue
-		}
-		c, err := d.opts.Client.CopyRecords(ctx, b, key, storage.WantedStart)
+		c, first, err := d.askForMissing(ctx, b, slices.Contains(p.ISR, id), key, q)
 		switch {
 		case err != nil:
-		case c.Source.Start > q.From:
-			lowest = min(lowest, c.Source.Start)
-			continue
-		case !slices.Contains(p.ISR, id):
-			err = fmt.Errorf("broker %d is not in sync", id)
+			errs = append(errs, err)
+		case first <= q.From:
+			return c, nil
 		default:
-			if c, err = d.opts.Client.CopyRecords(ctx, b, key, q); err == nil && c.Source.Start <= q.From {
-				return c, nil
-			}
-			err = cmp.Or(err, fmt.Errorf("broker %d has just deleted the records", id))
+			lowest = min(lowest, first)
 		}
-		errs = append(errs, err)
 	}
 	return storage.Copied{Source: &logcopy.Description{Start: lowest}}, errors.Join(errs...)
+}
+
+// askForMissing returns the first offset of a range that a broker has, or one at or past its end. If that
+// is the start of the range, it also returns the first records.
+func (d *Directories) askForMissing(ctx context.Context, b *metadata.BrokerInfo, isInSync bool, key wire.TopicIDPartition, q storage.Wanted) (c storage.Copied, first wire.Offset, err error) {
+	if b.Fenced {
+		return c, 0, fmt.Errorf("broker %d is down", b.Broker)
+	}
+	if c, err = d.opts.Client.CopyRecords(ctx, b, key, storage.WantedStart); err != nil {
+		return c, 0, err
+	}
+	switch start, end := c.Source.Start, c.Source.Next; {
+	case start > q.From:
+		return c, start, nil
+	case !isInSync && end > 0 && end < q.UpTo: // it cannot catch up before these records are back or given up
+		return c, q.UpTo, nil
+	case !isInSync:
+		return c, 0, fmt.Errorf("broker %d is not in sync", b.Broker)
+	}
+	if c, err = d.opts.Client.CopyRecords(ctx, b, key, q); err != nil {
+		return c, 0, err
+	}
+	switch {
+	case c.Source.Start > q.From:
+		return c, c.Source.Start, nil
+	case len(c.Batches) == 0 && max(c.CleanedTo, q.AbortedBelow) <= q.From: // it has a hole there
+		return c, c.Next, nil
+	}
+	return c, q.From, nil
 }
 
 // logDamage implements [disk.Options.OnDamage].

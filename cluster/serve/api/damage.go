@@ -38,7 +38,7 @@ func describeMissing(p wire.TopicPartition, d disk.Damage) string {
 		return text + ", and are being copied from another replica"
 	}
 	return fmt.Sprintf("%s, and cannot be copied yet (%v). Consumers of these records wait. Start the brokers with the other replicas. "+
-		"To give the records up on all replicas, run 'kraftgo topic trim %s --partition %d --until offset:%d --yes'",
+		"To delete them and all older records on all replicas, run 'kraftgo topic trim %s --partition %d --until offset:%d --yes'",
 		text, d.RepairError, escape.Word(p.Topic), p.Partition, d.To)
 }
 

@@ -58,6 +58,13 @@ func awaitHealth(t *testing.T, c *kgo.Client, text string) {
 func TestALeaderCopiesItsLostFilesBack(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
+	t.Run("the first one", func(t *testing.T) { testLostFile(t, 0) })
+	t.Run("one in the middle", func(t *testing.T) { testLostFile(t, 1) })
+}
+
+// testLostFile removes the leader's segment with an index. Each segment has two records.
+func testLostFile(t *testing.T, index int) {
+	t.Parallel()
 	nodes := nodetest.StartThree(t)
 	c := nodetest.Client(t, nodes[0], kgo.SeedBrokers(nodes[0].Client(), nodes[1].Client(), nodes[2].Client()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(c)
@@ -73,16 +80,16 @@ func TestALeaderCopiesItsLostFilesBack(t *testing.T) {
 	writeSegments(t, c) // the follower is not eligible afterwards
 	want := partitionContent(t, leader, 0)
 	leader.Stop()
-	removeSegment(t, leader, 0)
+	removeSegment(t, leader, index)
 	leader.Start()
-	awaitHealth(t, c, "kraftgo topic trim t --partition 0 --until offset:2")
 	reader := clientOfFetchVersion(t, leader, 12)
 	nodetest.AwaitNoProblem(t, "a consumer waits for the missing records", func() string {
-		if _, code := fetchBytes(t, reader, leader); code != wire.ErrKafkaStorageError {
+		if _, code := fetchBytes(t, reader, leader, int64(2*index)); code != wire.ErrKafkaStorageError {
 			return fmt.Sprint("a fetch returns ", code)
 		}
 		return ""
 	})
+	awaitHealth(t, c, fmt.Sprint("kraftgo topic trim t --partition 0 --until offset:", 2*index+2))
 	follower.Start()
 	awaitHealth(t, c, "")
 	for _, n := range []*kraftgotest.Node{leader, follower} {

@@ -20,11 +20,11 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// fetchBytes returns the records of t-0 from offset 0 on as a client sees them that verifies no checksum.
-func fetchBytes(t *testing.T, c *kgo.Client, n *kraftgotest.Node) ([]byte, wire.ErrorCode) {
+// fetchBytes returns the records of t-0 from an offset on as a client sees them that verifies no checksum.
+func fetchBytes(t *testing.T, c *kgo.Client, n *kraftgotest.Node, offset int64) ([]byte, wire.ErrorCode) {
 	t.Helper()
 	request, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	partition.PartitionMaxBytes = 1 << 20
+	partition.FetchOffset, partition.PartitionMaxBytes = offset, 1<<20
 	request.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	response, err := request.RequestWith(nodetest.Context(t), c.Broker(int(n.Broker())))
 	if err != nil {
@@ -66,7 +66,7 @@ func TestACorruptRecordIsRepairedAndNotServed(t *testing.T) {
 	current, old := clientOfFetchVersion(t, leader, 12), clientOfFetchVersion(t, leader, 3)
 	nodetest.AwaitNoProblem(t, "consumers get the record as it was written", func() string {
 		for _, c := range []*kgo.Client{current, old} {
-			got, code := fetchBytes(t, c, leader)
+			got, code := fetchBytes(t, c, leader, 0)
 			switch {
 			case code == wire.ErrKafkaStorageError, code == wire.ErrNotLeaderOrFollower: // both are retriable
 				return fmt.Sprint("a fetch returns ", code)

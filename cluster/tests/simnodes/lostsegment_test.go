@@ -5,6 +5,7 @@ package simnodes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -66,18 +67,22 @@ func loseFirstSegments(h *historyRun) {
 	h.setLocalRetention(at.Topic, "1")
 }
 
-// removeFirstSegments removes some segments of a stopped node's log, and returns where the rest begins.
-func (h *historyRun) removeFirstSegments(x *simNode, log *storage.Log) wire.Offset {
-	files := x.disk.CurrentFiles()
-	names, err := files.List(log.Dir())
+// segmentBases returns where the segments in a directory begin, in ascending order.
+func (h *historyRun) segmentBases(x *simNode, dir string) (bases []wire.Offset) {
+	names, err := x.disk.CurrentFiles().List(dir)
 	h.must(err)
-	var bases []wire.Offset
 	for _, name := range names {
 		if base, suffix, _ := segment.ParseName(name); suffix == segment.LogSuffix {
 			bases = append(bases, base)
 		}
 	}
 	slices.Sort(bases)
+	return bases
+}
+
+// removeFirstSegments removes some segments of a stopped node's log, and returns where the rest begins.
+func (h *historyRun) removeFirstSegments(x *simNode, log *storage.Log) wire.Offset {
+	files, bases := x.disk.CurrentFiles(), h.segmentBases(x, log.Dir())
 	lost := 1 + h.random.IntN(len(bases)-1)
 	h.note("%s loses the first %d of the segments %v", log.Dir(), lost, bases)
 	for _, base := range bases[:lost] {
@@ -122,14 +127,52 @@ func loseLeadersFiles(h *historyRun) {
 	leader.start(asMember)
 	third.start(asMember)
 	h.pause(h.between(0, 40*time.Second))
-	if h.healthProblem() == "" {
-		h.must(errors.New("the cluster is healthy, though only a stopped node has some records"))
-	}
 	h.interrupt([]*simNode{leader, third}[h.random.IntN(2)])
 	intact.start(asMember)
 	h.interrupt(leader)
+	h.awaitWholeReplicas()
+}
+
+// loseMiddleFiles removes a file in the middle of two replicas. That costs no record.
+func loseMiddleFiles(h *historyRun) {
+	h.write(10)
 	h.awaitInSync()
-	h.wait(time.Minute, "all replicas have their oldest records", func() bool {
-		return !slices.ContainsFunc(h.nodes, func(x *simNode) bool { return x.replica(topic, 0).Log().LocalStart() > 0 })
+	topic := h.newest().Topic(untieredTopic)
+	x, y, _ := h.drawOrder()
+	for _, n := range []*simNode{x, y} {
+		dir := n.replica(topic, 0).Log().Dir()
+		n.stop() // after a crash, recovery would cut the log at the hole
+		files, bases := n.disk.CurrentFiles(), h.segmentBases(n, dir)
+		lost := bases[1+h.random.IntN(len(bases)-2)]
+		h.note("%s loses the segment %d of %v", dir, lost, bases)
+		h.must(errors.Join(files.Remove(storage.SegmentFile(dir, lost)), files.SyncDir(dir)))
+		n.start(asMember)
+		h.awaitInSync()
+	}
+	h.checkConsumers()
+	h.interrupt(x)
+	h.awaitWholeReplicas()
+}
+
+// awaitWholeReplicas reads each replica of the first partition without a tier, until it has all offsets.
+func (h *historyRun) awaitWholeReplicas() {
+	h.awaitInSync()
+	topic := h.newest().Topic(untieredTopic)
+	offsets := slices.Sorted(maps.Keys(h.model[wire.TopicPartition{Topic: untieredTopic}].records))
+	h.await("each replica has all records", func(context.Context, *kgo.Client) string {
+		for _, x := range h.nodes {
+			log := x.replica(topic, 0).Log()
+			for _, o := range offsets {
+				slice, code, err := log.Read(wire.Offset(o), 1, log.End(), true)
+				if err != nil || slice.Len() == 0 {
+					return fmt.Sprintf("a read of %s at %d returns %v and %v", log.Dir(), o, code, err)
+				}
+				first, err := slice.ReadBatch()
+				if slice.Release(); err != nil || first.BaseOffset() > wire.Offset(o) {
+					return fmt.Sprintf("%s lacks offset %d (error %v)", log.Dir(), o, err)
+				}
+			}
+		}
+		return ""
 	})
 }
