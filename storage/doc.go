@@ -99,12 +99,15 @@
 //     ([OpenReport.Suspect]). Open cuts nothing below the recovery point. The replica stays suspect
 //     across restarts, until [Log.ClearSuspect];
 //   - bytes below the recovery point are damaged while the log is open: a reader of these bytes
-//     gets an error, and the log stays open. [Log.VerifySegment] finds the damage, and [Log.Repair]
+//     gets an error from [Slice.Verify], and the log stays open.
+//     [Log.VerifySegment] finds the damage, and [Log.Repair]
 //     replaces the segment by the records of another replica. If retention cannot read the age of
 //     the damaged segment, it calls [Config.OnDamage], and uses the modification time of the file.
 //     Producers, transactions and the place of a cut are derived only from batches that were
 //     verified. So a truncation or a start that has to read the damaged bytes makes the replica
 //     suspect;
+//   - the files of old segments are lost: the log keeps its start, a reader of these records gets
+//     [ErrMissing], and [Log.Refill] copies them from another replica;
 //   - a segment is deleted while a reader has a [Slice] of it: the file stays open until the slice
 //     is released. If the range of the slice is truncated instead, the reader gets an error.
 //

@@ -58,6 +58,6 @@
 //
 // 'just sim-histories' starts clusters from stale snapshots, adopts their buckets, replaces the only
 // replicas of partitions and recovers quorums, and compares every record. It also trims partitions
-// before one node returns from a snapshot, removes the first local segments, and keeps transactions
-// open across a replacement.
+// before one node returns from a snapshot, removes first and middle segments, keeps transactions
+// open across a replacement, and looks for deleted values in the write-ahead logs.
 package simnodes
