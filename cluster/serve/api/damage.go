@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -29,6 +30,16 @@ func (b *Broker) recordReadFailure(operation string, p *replica.Partition, at wi
 // logs its errors itself, and health names missing records for as long as they are missing.
 func isReportedElsewhere(err error) bool {
 	return errors.Is(err, storage.ErrRemote) || errors.Is(err, storage.ErrMissing)
+}
+
+// describeFault returns what keeps clients from using a replica, or "". Consumers fail again and again at
+// damage that cannot be repaired, and their error must not hide the next step.
+func (b *Broker) describeFault(p *replica.Partition, damages []disk.Damage) string {
+	fault, damage := b.Faults.PartitionFault(p), describeDamage(p.Name, damages)
+	if damage != "" && b.Faults.storageFault(p) != "" {
+		return fault + "; " + damage
+	}
+	return cmp.Or(fault, damage)
 }
 
 // describeMissing returns a text for operators about records whose files are lost.

@@ -67,7 +67,7 @@ var describeLogDirsHandler = handle(message.KeyDescribeLogDirs, func(b *Broker, 
 		t := &dir.Topics[len(dir.Topics)-1]
 		t.Partitions = append(t.Partitions, message.DescribeLogDirsResponsePartition{
 			PartitionIndex: p.Name.Partition, PartitionSize: p.Log().Size(), OffsetLag: int64(max(0, p.HighWatermark()-p.Log().End())),
-			Fault: cmp.Or(b.Faults.PartitionFault(p), describeDamage(p.Name, damages[p.ID])), RemovalDelay: admincall.RemovalDelayBy(p.RemovalWaitsFor()),
+			Fault: b.describeFault(p, damages[p.ID]), RemovalDelay: admincall.RemovalDelayBy(p.RemovalWaitsFor()),
 		})
 		if err := uncleanable[p.ID]; err != nil {
 			t.Partitions[len(t.Partitions)-1].CompactionFault = err.Error()

@@ -40,6 +40,20 @@ func clientOfFetchVersion(t *testing.T, n *kraftgotest.Node, version int16) *kgo
 	return nodetest.Client(t, n, kgo.MaxVersions(versions))
 }
 
+// corruptAmount flips a bit in the value "amount=100" in t-0.
+func corruptAmount(t *testing.T, n *kraftgotest.Node) {
+	t.Helper()
+	time.Sleep(2 * time.Second) // fresh records are not verified
+	name := filepath.Join(n.Dir(), "logs", "t-0", "00000000000000000000.log")
+	content, err := os.ReadFile(name)
+	if err == nil {
+		err = os.WriteFile(name, bytes.Replace(content, []byte("=100"), []byte("=900"), 1), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // The periodic check is off, so only the consumer's fetch can find the flipped bit.
 func TestACorruptRecordIsRepairedAndNotServed(t *testing.T) {
 	wait.Long(t)
@@ -54,15 +68,7 @@ func TestACorruptRecordIsRepairedAndNotServed(t *testing.T) {
 	}
 	id := nodetest.Partitions(t, c, "t")[0].Leader
 	leader := nodes[slices.IndexFunc(nodes, func(n *kraftgotest.Node) bool { return n.Broker() == id })]
-	time.Sleep(2 * time.Second) // fresh records are not verified
-	name := filepath.Join(leader.Dir(), "logs", "t-0", "00000000000000000000.log")
-	content, err := os.ReadFile(name)
-	if err == nil {
-		err = os.WriteFile(name, bytes.Replace(content, []byte("=100"), []byte("=900"), 1), 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	corruptAmount(t, leader)
 	current, old := clientOfFetchVersion(t, leader, 12), clientOfFetchVersion(t, leader, 3)
 	nodetest.AwaitNoProblem(t, "consumers get the record as it was written", func() string {
 		for _, c := range []*kgo.Client{current, old} {
@@ -76,4 +82,19 @@ func TestACorruptRecordIsRepairedAndNotServed(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+func TestHealthNamesTheWayPastACorruptRecordThatAConsumerHasMet(t *testing.T) {
+	t.Parallel()
+	n := kraftgotest.Start(t, map[string]string{"cluster.disk.scrub.ms": "0"})
+	nodetest.CreateTopic(t, n, "t", 1, nil)
+	c := clientOfFetchVersion(t, n, 12)
+	if err := c.ProduceSync(nodetest.Context(t), &kgo.Record{Topic: "t", Value: []byte("amount=100")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	corruptAmount(t, n)
+	if got, code := fetchBytes(t, c, n, 0); len(got) > 0 || code != wire.ErrKafkaStorageError {
+		t.Fatalf("a fetch returned %q and %v, want KAFKA_STORAGE_ERROR", got, code)
+	}
+	awaitHealth(t, c, "--topic t --partition 0 --to offset:1")
 }
