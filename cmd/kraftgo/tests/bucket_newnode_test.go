@@ -16,7 +16,7 @@ func TestANodeThatJoinsWithoutTheBucketIsNamedEverywhere(t *testing.T) {
 	sh, b := commandtest.NewShell(t), commandtest.NewBackup(t)
 	first := startTieredNode(t, sh, b, "init", t.TempDir())
 	awaitPoint(t, sh)
-	second := sh.Start(t, b.Node("join", t.TempDir(), "--seed", first.ready["gossip"])...)
+	second := sh.Start(t, b.Node("join", t.TempDir(), "--seed", first.ready["gossip"], "--bucket", "none")...)
 	commandtest.ReadReady(t, second)
 	second.WaitForStderr(t, "Restart it with --bucket and --bucket-key-file")
 
