@@ -21,6 +21,19 @@ const (
 	OrderByKey    = "key"
 )
 
+// IsOrderedQueue reports whether a group with these settings is an ordered queue.
+func IsOrderedQueue(settings map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(settings[ShareOrdering]), OrderByKey)
+}
+
+// These settings of a share group have other defaults in an ordered queue.
+const (
+	ShareIsolation     = "share.isolation.level"
+	ReadCommitted      = "read_committed" // a value of ShareIsolation
+	ShareRetryDelay    = "kraftgo.share.retry.delay.ms"
+	ShareMaxRetryDelay = "kraftgo.share.retry.max.delay.ms"
+)
+
 // shareBrokerSettings are the broker settings for share groups (KIP-932).
 var shareBrokerSettings = []Key{
 	{Name: "group.share.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: maxInt, Dynamic: ClusterWide, Level: 1, ChangeLevel: 3, Origin: Kafka, Doc: "The time without a heartbeat after which a member of a share group is removed, in milliseconds."},
@@ -35,7 +48,7 @@ var shareBrokerSettings = []Key{
 	{Name: "group.share.record.lock.duration.ms", Type: Int, Default: "30000", Min: 1000, Max: 3600000, Dynamic: ClusterWide, Level: 1, ChangeLevel: 3, Origin: Kafka, Doc: "The acquisition lock duration: how long a member may hold a record before the record is delivered again, in milliseconds."},
 	{Name: "group.share.min.record.lock.duration.ms", Type: Int, Default: "15000", Min: 1000, Max: 30000, Dynamic: ClusterWide, Level: 1, ChangeLevel: 3, Origin: Kafka, Doc: "The lowest share.record.lock.duration.ms that can be set on a group."},
 	{Name: "group.share.max.record.lock.duration.ms", Type: Int, Default: "60000", Min: 30000, Max: 3600000, Dynamic: ClusterWide, Level: 1, ChangeLevel: 3, Origin: Kafka, Doc: "The highest share.record.lock.duration.ms that can be set on a group."},
-	{Name: "group.share.delivery.count.limit", Type: Int, Default: "5", Min: 2, Max: 10, Dynamic: ClusterWide, Level: 1, ChangeLevel: 3, Origin: Kafka, Doc: "The number of failed deliveries after which a record is dead, which means that it is not delivered again."},
+	{Name: "group.share.delivery.count.limit", Type: Int, Default: "5", Min: 2, Max: 10, Dynamic: ClusterWide, Level: 1, ChangeLevel: 3, Origin: Kafka, Doc: "The number of failed deliveries after which a record is dead, which means that it is not delivered again. Unless it is set, an ordered queue without a dead letter topic has no limit."},
 	{Name: "group.share.min.delivery.count.limit", Type: Int, Default: "2", Min: 2, Max: 5, Dynamic: ClusterWide, Level: 1, ChangeLevel: 3, Origin: Kafka, Doc: "The lowest share.delivery.count.limit that can be set on a group."},
 	{Name: "group.share.max.delivery.count.limit", Type: Int, Default: "10", Min: 5, Max: 25, Dynamic: ClusterWide, Level: 1, ChangeLevel: 3, Origin: Kafka, Doc: "The highest share.delivery.count.limit that can be set on a group."},
 	{Name: "group.share.partition.max.record.locks", Type: Int, Default: "2000", Min: 100, Max: 10000, Dynamic: ClusterWide, Level: 1, ChangeLevel: 3, Origin: Kafka, Doc: "The number of in-flight records at which a partition stops delivering further batches to a group."},
@@ -51,13 +64,13 @@ var shareBrokerSettings = []Key{
 // shareGroupSettings are those settings of share groups that no broker setting has the default for.
 var shareGroupSettings = []Key{
 	{Name: "share.auto.offset.reset", Type: String, Default: "latest", Verify: verifyOffsetReset, Level: 3, Origin: Kafka, Mirror: CopyUnlessSet, Export: Include, Doc: "Where the group begins in a topic: latest, earliest, or a time ago, such as by_duration:PT1H."},
-	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", OneOf: []string{"read_committed", "read_uncommitted"}, Level: 3, Origin: Kafka, Mirror: CopyUnlessSet, Export: Include, Doc: "With read_committed, the records of aborted and open transactions are not delivered."},
+	{Name: ShareIsolation, Type: String, Default: "read_uncommitted", OneOf: []string{ReadCommitted, "read_uncommitted"}, Level: 3, Origin: Kafka, Mirror: CopyUnlessSet, Export: Include, Doc: "With read_committed, the records of aborted and open transactions are not delivered. That is the default of an ordered queue."},
 	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Level: 3, Origin: Kafka, Mirror: CopyUnlessSet, Export: Include, Doc: "Whether a member may renew the lock of a record."},
 	{Name: DeadLetterTopic, Type: String, Verify: verifyDeadLetterTopic, Level: 3, Origin: Kafka, Mirror: CopyWithACLs, Export: Include, Doc: "The dead letter topic, which gets a record for each dead record (one that was rejected, or has reached the delivery limit). Empty: dead records are only counted."},
 	{Name: DeadLettersCopy, Type: Boolean, Default: "false", Level: 3, Origin: Kafka, Mirror: CopyWithACLs, Export: Include, Doc: "Whether a record in the dead letter topic has the key, value and headers of the original record."},
 	{Name: ShareOrdering, Type: String, Default: "none", OneOf: []string{"none", OrderByKey}, Level: 7, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "With key, a record is delivered only when all earlier records with its key in its partition are finished."},
-	{Name: "kraftgo.share.retry.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Level: 3, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "How long a record waits before it is delivered again, in milliseconds."},
-	{Name: "kraftgo.share.retry.max.delay.ms", Type: Int, Default: "0", Min: 0, Max: maxInt, Level: 3, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "The maximum retry delay, in milliseconds. The delay of kraftgo.share.retry.delay.ms doubles with each delivery, up to this limit. 0: the delay is constant."},
+	{Name: ShareRetryDelay, Type: Int, Default: "0", Min: 0, Max: maxInt, Level: 3, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "How long a record waits before it is delivered again, in milliseconds. The default of an ordered queue is 1000."},
+	{Name: ShareMaxRetryDelay, Type: Int, Default: "0", Min: 0, Max: maxInt, Level: 3, Origin: Kraftgo, Mirror: CopyUnlessSet, Export: Include, Doc: "The maximum retry delay, in milliseconds. The delay of kraftgo.share.retry.delay.ms doubles with each delivery, up to this limit. 0: the delay is constant. In an ordered queue that sets neither, the default is 60000."},
 }
 
 var resetDurationForm = regexp.MustCompile(`^by_duration:(?i:P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:[.,]\d{0,9})?)S)?)?)$`)

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -16,7 +17,7 @@ func (s Settings) GroupValues(m *metadata.Image, group string, k *config.Key) []
 		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceGroup})
 	}
 	if len(k.Synonyms) == 0 {
-		return append(out, Value{Name: k.Name, Value: k.Default, Source: SourceDefault})
+		return append(out, Value{Name: k.Name, Value: cmp.Or(GroupSettingsOf(m, group).orderedDefault(k.Name), k.Default), Source: SourceDefault})
 	}
 	return append(out, s.BrokerValues(m, config.Lookup(config.Broker, k.Synonyms[0].Name))...)
 }
@@ -69,7 +70,7 @@ func (s Settings) GroupLimitViolation(m *metadata.Image, r metadata.Resource, re
 			return []string{session, heartbeat}, refuse(wire.ErrInvalidConfig, "%s must be greater than %s", session, heartbeat)
 		}
 	}
-	const delay, maxDelay = "kraftgo.share.retry.delay.ms", "kraftgo.share.retry.max.delay.ms"
+	const delay, maxDelay = config.ShareRetryDelay, config.ShareMaxRetryDelay
 	if number(maxDelay) > 0 && number(maxDelay) < number(delay) {
 		return []string{maxDelay, delay}, refuse(wire.ErrInvalidConfig, "%s must be 0, or at least %s, which is %d", maxDelay, delay, number(delay))
 	}

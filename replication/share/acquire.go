@@ -2,6 +2,7 @@ package share
 
 import (
 	"iter"
+	"math"
 
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -177,13 +178,16 @@ func (q *Queue) Acquire(c *Config, r Request, log Log) Grant {
 	a.grant.id, a.grant.member = q.lastGrant, q.holder(r.Member)
 	q.rewrite(a.edits, func(s *span, e *edit) bool {
 		s.State, s.member, s.grant, s.Due = Acquired, a.grant.member, q.lastGrant, Never
-		if s.Deliveries++; s.setSize == 0 {
+		if s.Deliveries = nextCount(s.Deliveries); s.setSize == 0 {
 			s.setSize = int64(e.last-e.first) + 1
 		}
 		return e.action != Gap
 	})
 	return a.grant
 }
+
+// nextCount returns the count of the next delivery, which stops at the highest number that the protocol has.
+func nextCount(deliveries int16) int16 { return min(deliveries, math.MaxInt16-1) + 1 }
 
 // holder returns a member that is about to get records.
 func (q *Queue) holder(name string) *member {
@@ -220,7 +224,7 @@ func (a *acquisition) take(r Range) bool {
 				return false
 			}
 			a.sentTo = b.Last
-			a.add(Delivery{from, last, r.Deliveries + 1})
+			a.add(Delivery{from, last, nextCount(r.Deliveries)})
 		}
 		from = last + 1
 	}

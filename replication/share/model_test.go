@@ -89,7 +89,7 @@ func (m *model) kill(o *offsetModel, cause State) {
 }
 
 func (m *model) fail(o *offsetModel) {
-	if o.deliveries >= m.config.MaxDeliveries {
+	if o.deliveries >= m.config.MaxDeliveries && !m.config.RetriesForever {
 		m.kill(o, Exhausted)
 		return
 	}
@@ -259,7 +259,10 @@ func (m *model) changeLeader() {
 		if o.state != Acquired {
 			return
 		}
-		o.deliveries, o.member, o.due = min(o.deliveries, m.config.MaxDeliveries-1), "", m.now+wire.Timestamp(m.config.LockDuration)+1
+		if !m.config.RetriesForever {
+			o.deliveries = min(o.deliveries, m.config.MaxDeliveries-1)
+		}
+		o.member, o.due = "", m.now+wire.Timestamp(m.config.LockDuration)+1
 		if !m.config.IsOrdered {
 			o.state, o.due = Available, 0
 		}

@@ -20,6 +20,8 @@ type Config struct {
 	ReadsCommitted bool
 	IsOrdered      bool // a record is delivered only when all earlier ones with its key are finished
 	LookAhead      LookAhead
+	// RetriesForever keeps a record after MaxDeliveries failures. It is still delivered alone from then on.
+	RetriesForever bool
 	// RetryDelay is how long a record waits after its first delivery. It doubles with each further
 	// one, as long as it is below MaxRetryDelay.
 	RetryDelay, MaxRetryDelay int64
@@ -102,7 +104,9 @@ func New(now wire.Timestamp, c *Config, p Progress) *Queue {
 	q := &Queue{end: p.End, dead: p.Dead, lost: p.Lost, members: map[string]*member{}}
 	for _, r := range p.Ranges {
 		if r.State == Acquired {
-			r.Deliveries = min(r.Deliveries, c.MaxDeliveries-1)
+			if !c.RetriesForever { // the failure of a broker must not make a record dead
+				r.Deliveries = min(r.Deliveries, c.MaxDeliveries-1)
+			}
 			if c.IsOrdered && !mutant.ForgetLocks.On() {
 				r.Due = lockEnd(now, c) // the member that has the record may work on
 			} else {
@@ -220,7 +224,7 @@ func (q *Queue) search(o wire.Offset) int {
 
 // fail ends a delivery without success. It reports whether the records are still not finished.
 func (q *Queue) fail(now wire.Timestamp, c *Config, s *span) bool {
-	if s.Deliveries >= c.MaxDeliveries {
+	if s.Deliveries >= c.MaxDeliveries && !c.RetriesForever {
 		return q.kill(c, s, Exhausted)
 	}
 	q.version++

@@ -39,3 +39,14 @@ func (q *Queue) Stall(c *Config) (_ Stall, isStalled bool) {
 	// A deep backlog of many keys fills the look-ahead too, and no key is to blame for that.
 	return stall, most > 0 && (stall.IsStuck || int64(most) > o.blocked/2)
 }
+
+// Failing returns the first record that another queue would have given up by now, if there is one.
+func (q *Queue) Failing(c *Config) (_ wire.Offset, ok bool) {
+	for i := 0; c.RetriesForever && i < len(q.spans); i++ {
+		s := &q.spans[i]
+		if s.State == Available && s.Deliveries >= c.MaxDeliveries || s.State == Acquired && s.Deliveries > c.MaxDeliveries {
+			return s.First, true
+		}
+	}
+	return 0, false
+}

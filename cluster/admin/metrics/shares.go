@@ -47,7 +47,7 @@ var (
 	shareDeadPending = shareDesc("dead_letters_pending", "Dead records that are not yet written to the dead letter topic.")
 	shareOldest      = shareDesc("oldest_record_age_seconds", "Age of the oldest record that a share group has not finished; 0 if there is none. It is left out if the age is not known.")
 	shareWithheld    = shareDesc("content_withheld", "1 if records in the dead letter topic lack the original content, since the user who enabled copying has no permission to read the source topic.")
-	shareProblems    = shareDesc("partitions_with_problem", "Partitions whose dead letters cannot be written, that have too many ranges of unfinished records, or that are stalled by one key of an ordered queue.")
+	shareProblems    = shareDesc("partitions_with_problem", "Partitions whose dead letters cannot be written, that have too many ranges of unfinished records, or in which one key of an ordered queue keeps failing or stalls the others.")
 	shareDead        = shareDesc("records_dead_total", "Records that were rejected, or whose last delivery has failed.")
 	shareLost        = shareDesc("records_lost_total", "Offsets that were deleted before they were delivered, or written to the dead letter topic.")
 )

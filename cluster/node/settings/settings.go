@@ -166,6 +166,7 @@ type ShareGroups struct {
 	SessionTimeout, LockDuration          time.Duration
 	HeartbeatInterval, AssignmentInterval time.Duration // 0 unless they are set
 	MaxDeliveries, MaxLocks               int64
+	IsMaxDeliveriesSet                    bool
 	MaxSize, MaxSessions, MaxRanges       int
 	DeadLetterPrefix                      string
 	CreatesDeadLetterTopics               bool
@@ -177,7 +178,8 @@ func shareGroupsOf(s control.Settings, m *metadata.Image) ShareGroups {
 		SessionTimeout: config.Milliseconds(number("session.timeout.ms")), LockDuration: config.Milliseconds(number("record.lock.duration.ms")),
 		HeartbeatInterval: durationIfSet(s, m, "group.share.heartbeat.interval.ms"), AssignmentInterval: durationIfSet(s, m, "group.share.assignment.interval.ms"),
 		MaxDeliveries: number("delivery.count.limit"), MaxLocks: number("partition.max.record.locks"),
-		MaxSize: int(number("max.size")), MaxSessions: int(number("max.share.sessions")), MaxRanges: int(s.Int(m, "cluster.share.max.ranges")),
+		IsMaxDeliveriesSet: s.BrokerValues(m, config.Lookup(config.Broker, "group.share.delivery.count.limit"))[0].Source != control.SourceDefault,
+		MaxSize:            int(number("max.size")), MaxSessions: int(number("max.share.sessions")), MaxRanges: int(s.Int(m, "cluster.share.max.ranges")),
 		DeadLetterPrefix: s.Text(m, "errors.deadletterqueue.topic.name.prefix"), CreatesDeadLetterTopics: s.Bool(m, "errors.deadletterqueue.auto.create.topics.enable"),
 	}
 }

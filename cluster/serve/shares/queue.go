@@ -285,6 +285,7 @@ func (q *queue) onTimer() {
 // problem returns what keeps the queue from its work, for an operator.
 func (q *queue) problem() string {
 	c := &q.settings.Config
+	failing, isFailing := q.machine.Failing(c)
 	switch stall, isStalled := q.machine.Stall(c); {
 	case q.letterProblem != "":
 		return q.letterProblem
@@ -292,8 +293,11 @@ func (q *queue) problem() string {
 		return q.scanProblem
 	case isStalled && stall.IsStuck:
 		return fmt.Sprintf("the record at offset %d is not finished, and so many later ones wait for its key that other keys wait too; "+
-			"'kraftgo consume %s --partition %d --from offset:%[1]d --count 1' shows it. Mend why it fails or takes long. "+
-			"If it waits for a retry, a lower kraftgo.share.retry.delay.ms brings that forward", stall.Offset, escape.Argument(q.name.Topic), q.name.Partition)
+			"%s shows it. Mend why it fails or takes long. "+
+			"If it waits for a retry, a lower kraftgo.share.retry.delay.ms brings that forward", stall.Offset, q.commandToShow(stall.Offset))
+	case isFailing:
+		return fmt.Sprintf("the record at offset %d has failed %d times or more, and later ones with its key wait while it is retried; "+
+			"%s shows it. Fix why it fails, or give the group a dead letter topic", failing, c.MaxDeliveries, q.commandToShow(failing))
 	case isStalled:
 		return fmt.Sprintf("the key of the record at offset %d has such a backlog that other keys wait for it; "+
 			"make its records quicker, or spread them over more keys", stall.Offset)
@@ -302,4 +306,8 @@ func (q *queue) problem() string {
 			"mend why they fail, or raise cluster.share.max.ranges", c.MaxRanges)
 	}
 	return ""
+}
+
+func (q *queue) commandToShow(o wire.Offset) string {
+	return fmt.Sprintf("'kraftgo consume %s --partition %d --from offset:%d --count 1'", escape.Argument(q.name.Topic), q.name.Partition, o)
 }

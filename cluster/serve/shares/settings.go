@@ -5,12 +5,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/wire"
 )
+
+const deliveryLimitSetting = "share.delivery.count.limit"
 
 // groupSettings are the settings that are in force for a group.
 type groupSettings struct {
@@ -24,8 +25,8 @@ type groupSettings struct {
 
 func (s *Service) settingsOf(group string) *groupSettings {
 	image := s.opts.Image()
-	ofBroker, own := s.opts.Settings(image), image.Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})
-	text := func(name string) string { return strings.TrimSpace(own[name]) }
+	ofBroker, own := s.opts.Settings(image), control.GroupSettingsOf(image, group)
+	text := own.Text
 	number := func(name string, otherwise int64) int64 {
 		if value := text(name); value != "" {
 			otherwise, _ = strconv.ParseInt(value, 10, 64) // the controller has checked it
@@ -35,13 +36,13 @@ func (s *Service) settingsOf(group string) *groupSettings {
 	c := &groupSettings{
 		Config: share.Config{
 			LockDuration:   number("share.record.lock.duration.ms", ofBroker.LockDuration.Milliseconds()),
-			MaxDeliveries:  int16(number("share.delivery.count.limit", ofBroker.MaxDeliveries)),
+			MaxDeliveries:  int16(number(deliveryLimitSetting, ofBroker.MaxDeliveries)),
 			MaxLocks:       number("share.partition.max.record.locks", ofBroker.MaxLocks),
 			MaxRanges:      ofBroker.MaxRanges,
 			MayRenew:       !strings.EqualFold(text("share.renew.acknowledge.enable"), "false"),
-			RetryDelay:     number("kraftgo.share.retry.delay.ms", 0),
-			MaxRetryDelay:  number("kraftgo.share.retry.max.delay.ms", 0),
-			ReadsCommitted: strings.EqualFold(text("share.isolation.level"), "read_committed"),
+			RetryDelay:     number(config.ShareRetryDelay, 0),
+			MaxRetryDelay:  number(config.ShareMaxRetryDelay, 0),
+			ReadsCommitted: strings.EqualFold(text(config.ShareIsolation), config.ReadCommitted),
 			IsOrdered:      strings.EqualFold(text(config.ShareOrdering), config.OrderByKey),
 		},
 		index:           image.Index(),
@@ -54,6 +55,7 @@ func (s *Service) settingsOf(group string) *groupSettings {
 		c.LookAhead = s.lookAheadNow()
 	}
 	c.HasDeadLetters = c.deadLetterTopic != "" && image.Features()[control.ShareVersion] >= control.ShareVersionOfDeadLetters
+	c.RetriesForever = own.HasOrderedDefaults && !c.HasDeadLetters && text(deliveryLimitSetting) == "" && !ofBroker.IsMaxDeliveriesSet
 	return c
 }
 

@@ -7,10 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
 // topicsAtRisk returns the topics of each notice about a default in the health, as text.
@@ -83,17 +81,7 @@ func TestAnOlderClusterOnlyWarnsOfRiskyDefaults(t *testing.T) {
 	t.Parallel()
 	source := newMirrorSite(t, 1, map[string]string{"log.retention.ms": "-1"})
 	target := newMirrorSite(t, 1, nil)
-	setLevel := func(level int16) {
-		target.check(hooks.PartsOf(target.nodes[0].Node()).Controller().Change(target.ctx, func(m *metadata.Image) (records []metadata.Record) {
-			for _, r := range control.FoundedDefaults() {
-				if c := r.(*metadata.ConfigRecord); metadata.LevelOf(c) > level && m.Config(c.Resource)[c.Name] != "" {
-					records = append(records, &metadata.ConfigRecord{Resource: c.Resource, Name: c.Name})
-				}
-			}
-			return append(records, &metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)})
-		}))
-	}
-	setLevel(metadata.LevelOfSourceDefaults - 1)
+	target.check(setLevel(target.ctx, target.nodes[0], metadata.LevelOfSourceDefaults-1))
 	source.create("t", 1)
 	target.mirror(source, operate.MirrorOptions{})
 	if warnings := fmt.Sprint(target.cutOver().Warnings); !strings.Contains(warnings, "log.retention.ms=-1") {
@@ -101,7 +89,7 @@ func TestAnOlderClusterOnlyWarnsOfRiskyDefaults(t *testing.T) {
 	}
 	target.nodes[0].Restart()
 	target.awaitText("[[t]] <nil>", target.topicsAtRisk)
-	setLevel(metadata.LevelOfSourceDefaults)
+	target.check(setLevel(target.ctx, target.nodes[0], metadata.LevelOfSourceDefaults))
 	target.check(target.DeleteMirror(target.ctx, mirrorName))
 	target.awaitText("[[t]] <nil>", target.topicsAtRisk)
 }

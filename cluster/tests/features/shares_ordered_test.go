@@ -18,8 +18,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
-// Locks last a minute, so that none ends by itself.
-var orderedGroup = []string{"kraftgo.share.ordering=key", "share.record.lock.duration.ms=60000"}
+// Locks last a minute, so that none ends by itself. Retries are immediate.
+var orderedGroup = []string{"kraftgo.share.ordering=key", "share.record.lock.duration.ms=60000", "kraftgo.share.retry.delay.ms=0"}
 
 func newOrderedSite(t *testing.T, settings map[string]string) *shareSite {
 	s := newShareSite(t, settings)
