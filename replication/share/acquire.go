@@ -3,6 +3,7 @@ package share
 import (
 	"iter"
 	"math"
+	"slices"
 
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -11,6 +12,7 @@ import (
 type Batch struct {
 	First, Last wire.Offset
 	IsSkipped   bool // it has nothing to deliver: it is a marker, aborted or empty
+	IsSparse    bool // compaction has removed some of its records
 }
 
 // Log is what one fetch may read of a partition.
@@ -18,6 +20,9 @@ type Log interface {
 	// Batch returns the first batch that ends at or after an offset; false: there is none now. The
 	// offset is never lower than in the last call.
 	Batch(from wire.Offset) (Batch, bool)
+	// Offsets returns the ascending offsets of the records in the batch that was returned last, which is sparse;
+	// false: they cannot be read.
+	Offsets() ([]wire.Offset, bool)
 	// Send adds the batch that was returned last to the response, unless it is there. It returns false if
 	// there is no room for it. With isPart, other members are to get the rest of the batch.
 	Send(isPart bool) bool
@@ -147,24 +152,14 @@ func (q *Queue) Acquire(c *Config, r Request, log Log) Grant {
 	a.most, a.isShare = min(a.most, share), share != unlimited
 	voidsLeft := c.MaxLocks/4 + 1 // each may split a range of blocked records
 	for s := range q.candidates(c) {
-		if s.isVoid {
-			if a.edits, voidsLeft = append(a.edits, edit{s.First, s.Last, Gap}), voidsLeft-1; voidsLeft == 0 {
-				break
-			}
-			continue
-		}
-		suspects := s.suspects(c)
-		if suspects > 0 && a.grant.Records > 0 {
+		before := a.grant.Records
+		if !a.takeCandidate(c, &s) {
 			break
 		}
-		if most := a.most; suspects > 0 {
-			a.most = min(most, suspects)
-			if !a.take(s.Range) || a.grant.Records > 0 {
+		if q.order != nil && a.grant.Records == before {
+			if voidsLeft--; voidsLeft == 0 {
 				break
 			}
-			a.most = most
-		} else if !a.take(s.Range) {
-			break
 		}
 	}
 	if len(a.edits) == 0 {
@@ -202,6 +197,24 @@ func (q *Queue) holder(name string) *member {
 	return m
 }
 
+// takeCandidate adds the records of a candidate to the grant. It reports whether further ones may follow.
+func (a *acquisition) takeCandidate(c *Config, s *span) bool {
+	suspects, most := s.suspects(c), a.most
+	switch {
+	case s.isVoid:
+		a.edits = append(a.edits, edit{s.First, s.Last, Gap})
+		return true
+	case suspects == 0:
+		return a.take(s.Range)
+	case a.grant.Records > 0:
+		return false
+	}
+	a.most = min(most, suspects)
+	isWhole := a.take(s.Range)
+	a.most = most
+	return isWhole && a.grant.Records == 0
+}
+
 // take adds the records of a range to the grant. It reports whether it has reached the range's end.
 func (a *acquisition) take(r Range) bool {
 	for from := r.First; from <= r.Last; {
@@ -215,8 +228,15 @@ func (a *acquisition) take(r Range) bool {
 		if b.First > from { // compaction has removed the batches before it
 			b = Batch{First: from, Last: b.First - 1, IsSkipped: true}
 		}
-		last := min(b.Last, r.Last)
-		if b.IsSkipped {
+		last, hasRecords := min(b.Last, r.Last), !b.IsSkipped
+		if hasRecords && b.IsSparse { // librdkafka does not acknowledge a response without records
+			offsets, ok := a.log.Offsets()
+			if !ok {
+				return false
+			}
+			last, hasRecords = endOfRun(offsets, from, last)
+		}
+		if !hasRecords {
 			a.edits = append(a.edits, edit{from, last, Gap})
 		} else {
 			last = min(last, from+wire.Offset(a.most-a.grant.Records)-1)
@@ -229,6 +249,21 @@ func (a *acquisition) take(r Range) bool {
 		from = last + 1
 	}
 	return true
+}
+
+// endOfRun returns how far, from one offset up to another at most, either all offsets are in a sorted list or none is.
+func endOfRun(sorted []wire.Offset, from, upTo wire.Offset) (last wire.Offset, isInList bool) {
+	i, isInList := slices.BinarySearch(sorted, from)
+	if !isInList {
+		if i < len(sorted) {
+			upTo = min(upTo, sorted[i]-1)
+		}
+		return upTo, false
+	}
+	for last = from; last < upTo && i+1 < len(sorted) && sorted[i+1] == last+1; i++ {
+		last++
+	}
+	return last, true
 }
 
 func (a *acquisition) add(d Delivery) {

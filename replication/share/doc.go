@@ -23,7 +23,7 @@
 //   - retention deletes records that are not finished: they are counted as lost. A dead one still
 //     gets its letter, without content;
 //   - compaction has removed records, or they are markers or aborted: they are finished without a
-//     delivery. Members report holes within a batch as gaps;
+//     delivery;
 //   - an ordered queue finds that an acquired record is gone from the log: its key is not known, so no later
 //     record is delivered until its lock has ended;
 //   - there are [Config.MaxRanges] ranges: only the first [Config.MaxLocks] offsets from the start

@@ -15,6 +15,16 @@ type testLog struct {
 	room    int // for how many batches
 	current Batch
 	sent    []Batch
+	offsets []offsetModel
+}
+
+func (l *testLog) Offsets() (present []wire.Offset, _ bool) {
+	for at := l.current.First; at <= l.current.Last; at++ {
+		if o := l.offsets[at]; o.isRecord && !o.isRemoved {
+			present = append(present, at)
+		}
+	}
+	return present, true
 }
 
 func (l *testLog) Batch(from wire.Offset) (Batch, bool) {
@@ -75,9 +85,10 @@ func (m *model) produce() {
 	for range m.random.IntN(3) * m.random.IntN(2) { // compaction has left a hole
 		m.offsets = append(m.offsets, offsetModel{})
 	}
-	b := Batch{First: wire.Offset(len(m.offsets)), IsSkipped: m.random.IntN(6) == 0}
+	b := Batch{First: wire.Offset(len(m.offsets)), IsSkipped: m.random.IntN(6) == 0, IsSparse: m.random.IntN(4) == 0}
 	for range 1 + m.random.IntN(1<<m.random.IntN(6)) {
-		m.offsets = append(m.offsets, offsetModel{isRecord: !b.IsSkipped, key: m.random.Uint64N(1 + m.keys)})
+		isHole := b.IsSkipped || b.IsSparse && m.random.IntN(2) == 0
+		m.offsets = append(m.offsets, offsetModel{isRecord: !isHole, key: m.random.Uint64N(1 + m.keys)})
 	}
 	b.Last = wire.Offset(len(m.offsets) - 1)
 	m.batches = append(m.batches, b)
@@ -129,11 +140,11 @@ func (m *model) acquire() {
 	if r.End = wire.Offset(len(m.offsets)); m.random.IntN(4) == 0 {
 		r.Waiting = []string{m.member()}
 	}
-	log, first, inFlight, mayWait := &testLog{batches: m.batches, room: 1 + m.random.IntN(6)}, wire.Offset(-1), int64(0), false
+	log, first, inFlight, mayWait := &testLog{batches: m.batches, offsets: m.offsets, room: 1 + m.random.IntN(6)}, wire.Offset(-1), int64(0), false
 	m.each(func(at wire.Offset, o *offsetModel) {
 		if o.state == Acquired && o.member != "" {
 			inFlight, mayWait = inFlight+1, mayWait || o.member == r.Member && r.Waiting != nil
-		} else if first < 0 && o.state == Available && o.due <= m.now {
+		} else if first < 0 && !o.isRemoved && o.state == Available && o.due <= m.now {
 			first = at
 		}
 	})
@@ -155,7 +166,7 @@ func (m *model) acquire() {
 			if b, _ := (&testLog{batches: log.sent}).Batch(at); at < b.First || at > b.Last {
 				m.broken("a delivered record is in the response: %d is not in %v", at, log.sent)
 			}
-			if !o.isRecord || o.isFinished || o.state != Available || o.due > m.now || d.Count != o.deliveries+1 {
+			if !o.isRecord || o.isRemoved || o.isFinished || o.state != Available || o.due > m.now || d.Count != o.deliveries+1 {
 				m.broken("only records that are due are delivered: %d with count %d at %d, which is %+v", at, d.Count, m.now, *o)
 			}
 			m.checkOrder(at)

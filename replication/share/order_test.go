@@ -11,7 +11,7 @@ import (
 // checkOrder is called for each offset that is delivered.
 func (m *model) checkOrder(at wire.Offset) {
 	key := m.offsets[at].key
-	if !m.config.IsOrdered || key == 0 || m.offsets[at].isRemoved {
+	if !m.config.IsOrdered || key == 0 {
 		return
 	}
 	m.each(func(earlier wire.Offset, o *offsetModel) {
@@ -58,6 +58,9 @@ func (m *model) compact() {
 		if o := &m.offsets[i]; o.isRecord && o.key != 0 {
 			o.isRemoved, hasLater[o.key] = o.isRemoved || hasLater[o.key] && m.random.IntN(4) == 0, true
 		}
+	}
+	for i := range m.batches {
+		m.batches[i].IsSparse = true
 	}
 }
 

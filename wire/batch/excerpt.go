@@ -54,6 +54,14 @@ func NewIndex(h Header, limit int) (*Index, error) {
 // Size returns the memory that the index takes, in bytes.
 func (x *Index) Size() int { return HeaderSize + len(x.plain) + 8*cap(x.places) }
 
+// AppendOffsets appends the offset of each record.
+func (x *Index) AppendOffsets(offsets []wire.Offset) []wire.Offset {
+	for _, p := range x.places[:len(x.places)-1] {
+		offsets = append(offsets, x.header.BaseOffset()+wire.Offset(p.offsetDelta))
+	}
+	return offsets
+}
+
 // search returns the index of the first record at or after an offset.
 func (x *Index) search(o wire.Offset) int {
 	return sort.Search(len(x.places)-1, func(i int) bool { return x.header.BaseOffset()+wire.Offset(x.places[i].offsetDelta) >= o })

@@ -8,8 +8,8 @@
 // committed. A group has one call at a time, for all its partitions on this broker. So the requests that
 // come meanwhile share the next call, and its sync.
 //
-// To acquire records, the leader reads only the headers of their batches. The locks begin when the
-// state is committed. Dead letters are written after the response.
+// To acquire records, the leader decodes only the headers of their batches, unless compaction has removed some
+// records of a batch. The locks begin when the state is committed. Dead letters are written after the response.
 //
 // For an ordered queue the leader also reads the keys (lookahead.go), and a planned leader change waits for its
 // members (drain.go). Members that share a batch get only their own records of it (excerpts.go).

@@ -54,8 +54,9 @@ type reader struct {
 	windowAt int64
 
 	current        share.Batch
-	position, size int64 // of the current batch in the slice; size 0: there is none
-	runAt, runEnd  int64 // the part of the slice that is sent, and not in parts yet
+	offsets        []wire.Offset // of its records; empty: they were not read
+	position, size int64         // of the current batch in the slice; size 0: there is none
+	runAt, runEnd  int64         // the part of the slice that is sent, and not in parts yet
 	isRunShared    bool
 	runIndex       *batch.Index // see Part.index
 	verifiedTo     int64        // the batches of the run, and those after it, are intact up to this position
@@ -139,6 +140,7 @@ func (r *reader) readBatch(expected wire.Offset) error {
 		return err
 	}
 	b := share.Batch{First: h.BaseOffset(), Last: h.LastOffset(), IsSkipped: h.Control() || h.Count() == 0}
+	b.IsSparse = wire.Offset(h.Count()) <= b.Last-b.First
 	producer, isTransactional, isControl := h.ProducerID(), h.Transactional(), h.Control()
 	previous := r.position - r.size
 	r.size = int64(h.Size())
@@ -173,8 +175,34 @@ func (r *reader) readBatch(expected wire.Offset) error {
 			return err
 		}
 	}
-	r.current = b
+	r.current, r.offsets = b, r.offsets[:0]
 	return nil
+}
+
+// Offsets implements [share.Log].
+func (r *reader) Offsets() ([]wire.Offset, bool) {
+	if len(r.offsets) == 0 {
+		r.err = r.readOffsets()
+	}
+	return r.offsets, r.err == nil
+}
+
+func (r *reader) readOffsets() error {
+	h, err := r.headerAt(r.position)
+	if err != nil {
+		return err
+	}
+	if index := r.indexed(h); index != nil { // members that share a large batch must not each decompress it
+		r.offsets = index.AppendOffsets(r.offsets)
+		return nil
+	}
+	if h, err = r.wholeBatch(); err != nil {
+		return err
+	}
+	return h.EachRecord(batch.Selection{}, func(record *batch.Record) bool {
+		r.offsets = append(r.offsets, record.Offset)
+		return true
+	})
 }
 
 // wholeBatch returns the batch at the position, and checks its checksum. It is valid until the next read.

@@ -167,12 +167,18 @@ func (m *member) fetch() string {
 		p := t.Partitions[0]
 		records, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: p.Records}, kgo.DefaultDecompressor(), nil)
 		m.unacquired += len(records.Records)
+		values := map[int64]string{}
+		for _, r := range records.Records {
+			values[r.Offset] = string(r.Value)
+		}
 		for _, a := range p.AcquiredRecords {
-			for _, r := range records.Records {
-				if r.Offset >= a.FirstOffset && r.Offset <= a.LastOffset {
-					got = append(got, fmt.Sprintf("%d:%.10s:%d", r.Offset, r.Value, a.DeliveryCount))
-					m.unacquired--
+			for o := a.FirstOffset; o <= a.LastOffset; o++ {
+				value, exists := values[o]
+				if !exists {
+					m.Errorf("%s has acquired offset %d, and has got no record for it", m.id, o)
 				}
+				got = append(got, fmt.Sprintf("%d:%.10s:%d", o, value, a.DeliveryCount))
+				m.unacquired--
 			}
 		}
 	}

@@ -156,7 +156,7 @@ func (q *queue) noteDelivery(d *delivery) (wrong *violation) {
 		f = &fate{}
 		q.fates[d.offsetName] = f
 	}
-	if q.isFinal && d.action != gap && d.action != corrupt {
+	if q.isFinal && d.action != corrupt {
 		d.action = accept
 	}
 	switch last := f.last; {

@@ -248,11 +248,14 @@ func (m *queueMember) receive(p *kmsg.ShareFetchResponseTopicPartition, template
 			if got.Err != nil && !mayBeDamaged {
 				wrong = broken(ruleNoDamage, "the share group gets: %v", got.Err)
 			}
+			if d.action == gap {
+				wrong = broken(ruleShareExists, "broker %d delivers offset %d without a record", d.broker, offset)
+			}
 			if i >= 0 && !mayBeDamaged {
 				wrong = cmp.Or(wrong, m.queue.noteKey(d, got.Records[i].Key))
 			}
 			m.model.with(d.partitionName, func(p *partition) {
-				if r := p.byOffset[offset]; r != nil && d.action != gap && d.action != corrupt && !r.mayBeCommitted() {
+				if r := p.byOffset[offset]; r != nil && i >= 0 && !r.mayBeCommitted() {
 					wrong = broken(ruleAborted, "the share group gets %s", r)
 				}
 			})

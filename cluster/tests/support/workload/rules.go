@@ -32,6 +32,7 @@ const (
 	ruleKeyOrder     rule = "an ordered queue delivers no record after a later one with its key"
 	ruleKeyLocks     rule = "an ordered queue gives a key to no second member while its lock holds"
 	ruleShareReturns rule = "no record returns after its acknowledgement was confirmed"
+	ruleShareExists  rule = "a member acquires only offsets that have a record"
 	ruleShareCounts  rule = "the delivery count rises, up to its limit"
 	ruleShareLoses   rule = "each record is accepted, has a dead letter, or is counted as lost"
 	ruleOneLetter    rule = "a dead record has one letter"
