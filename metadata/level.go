@@ -264,7 +264,8 @@ const OpenRegistryKey = "registry.follows.listeners"
 // LevelOfAdoptedDefaults is the level with which an upgraded cluster gets those defaults of a new one that need no decision.
 const LevelOfAdoptedDefaults int16 = 8
 
-// LevelOfOrderedDefaults is the lowest level at which an ordered queue has defaults of its own, and gives no record up.
+// LevelOfOrderedDefaults is the lowest level at which an ordered queue has defaults of its own, and stores which
+// records it has taken back without a failure.
 const LevelOfOrderedDefaults int16 = 8
 
 // LevelOfSafeguards is the lowest level at which brokers report their safeguards, for the comparison with new nodes.

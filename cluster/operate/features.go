@@ -199,7 +199,7 @@ var beginsAtLevel = map[int16][]string{
 	},
 	8: {
 		"the refusal of a new node that lacks the authentication, authorization, audit log, console restrictions, policies or backup of all others",
-		"ordered queues that by default retry with a backoff, skip aborted transactions, and give up no record without a dead letter",
+		"ordered queues that by default retry with a backoff, skip aborted transactions, give up no record without a dead letter, and take no deployment for a failure",
 	},
 }
 

@@ -16,6 +16,9 @@ const (
 	Release
 	Reject
 	Renew // the lock begins again (KIP-1222)
+	// Return is not in the protocol. It stands for Release in the request that closes a session, in which franz-go
+	// releases what it has fetched ahead.
+	Return
 )
 
 // Acknowledgement has one action for all of its offsets, or one for each.
@@ -42,6 +45,17 @@ func AreValid(list []Acknowledgement, isRenewal bool) bool {
 		previous = a.LastOffset
 	}
 	return true
+}
+
+// MarkReturns replaces each Release by [Return].
+func MarkReturns(list []Acknowledgement) {
+	for _, a := range list {
+		for i, action := range a.AcknowledgeTypes {
+			if action == Release {
+				a.AcknowledgeTypes[i] = Return
+			}
+		}
+	}
 }
 
 // Acknowledge applies all acknowledgements of a member, or none. They must have passed [AreValid].
@@ -80,6 +94,8 @@ func (q *Queue) Acknowledge(now wire.Timestamp, c *Config, name string, list []A
 		switch e.action {
 		case Release:
 			return q.fail(now, c, s)
+		case Return:
+			return q.takeBack(now, c, s)
 		case Reject:
 			return q.kill(c, s, Rejected)
 		case Renew:

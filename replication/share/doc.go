@@ -19,7 +19,8 @@
 //
 //   - the leader changes: locks are not stored, so acquired records are available again. The delivery
 //     counts, except the last one, since the failure of a broker must not make a record dead. An ordered
-//     queue keeps such records locked for one lock duration, and reads the keys again from its start;
+//     queue keeps such records locked for one lock duration, and reads the keys again from its start. It
+//     does not count a record's first return for this reason, or for the close of a member;
 //   - retention deletes records that are not finished: they are counted as lost. A dead one still
 //     gets its letter, without content;
 //   - compaction has removed records, or they are markers or aborted: they are finished without a

@@ -52,6 +52,7 @@ type offsetModel struct {
 	key                uint64 // 0: none
 	isRemoved          bool   // by compaction, after the model has begun to follow it
 	isFinished, isGone bool
+	wasSpared          bool
 	state              State
 	deliveries         int16
 	member             string
@@ -111,6 +112,14 @@ func (m *model) fail(o *offsetModel) {
 	o.state, o.due = Available, m.now+wire.Timestamp(delay)
 }
 
+func (m *model) takeBack(o *offsetModel) {
+	if m.config.SparesFirstReturn && !o.wasSpared {
+		o.state, o.due, o.deliveries, o.wasSpared = Available, 0, o.deliveries-1, true
+	} else {
+		m.fail(o)
+	}
+}
+
 // each calls f for the records that are not finished.
 func (m *model) each(f func(at wire.Offset, o *offsetModel)) {
 	for i := range m.offsets {
@@ -123,7 +132,9 @@ func (m *model) each(f func(at wire.Offset, o *offsetModel)) {
 func (m *model) advance() {
 	m.queue.Advance(m.now, &m.config, m.start)
 	m.each(func(at wire.Offset, o *offsetModel) {
-		if o.state == Acquired && o.due <= m.now {
+		if isOver := o.state == Acquired && o.due <= m.now; isOver && o.member == "" {
+			m.takeBack(o)
+		} else if isOver {
 			m.fail(o)
 		}
 		if at < m.start && o.state != Acquired && !o.isGone && !o.isFinished {
@@ -217,7 +228,11 @@ func (m *model) acknowledge() {
 			list = append(list, Acknowledgement{at, at, []Action{action}})
 		}
 	}
-	if refusal := m.queue.Acknowledge(m.now, &m.config, member, list); !AreValid(list, true) || (refusal.Code != wire.ErrNone) != isWrong {
+	isValid := AreValid(list, true)
+	if m.random.IntN(4) == 0 {
+		MarkReturns(list)
+	}
+	if refusal := m.queue.Acknowledge(m.now, &m.config, member, list); !isValid || (refusal.Code != wire.ErrNone) != isWrong {
 		m.broken("only the holder can acknowledge: %v gets %+v", list, refusal)
 	}
 	for i := 0; i < len(list) && !isWrong; i++ {
@@ -226,6 +241,8 @@ func (m *model) acknowledge() {
 			case !o.isHeldBy(member):
 			case action == Release:
 				m.fail(o)
+			case action == Return:
+				m.takeBack(o)
 			case action == Reject:
 				m.kill(o, Rejected)
 			case action == Renew:
@@ -242,7 +259,7 @@ func (m *model) release() {
 	m.queue.Release(m.now, &m.config, member)
 	m.each(func(_ wire.Offset, o *offsetModel) {
 		if o.isHeldBy(member) {
-			m.fail(o)
+			m.takeBack(o)
 		}
 	})
 }
@@ -270,7 +287,7 @@ func (m *model) changeLeader() {
 		if o.state != Acquired {
 			return
 		}
-		if !m.config.RetriesForever {
+		if !m.config.RetriesForever && (!m.config.SparesFirstReturn || o.wasSpared) {
 			o.deliveries = min(o.deliveries, m.config.MaxDeliveries-1)
 		}
 		o.member, o.due = "", m.now+wire.Timestamp(m.config.LockDuration)+1

@@ -84,7 +84,7 @@ func TestOrderedModel(t *testing.T) {
 	for seed := range uint64(100) {
 		m := newModel(t, seed)
 		m.keys, m.config.IsOrdered = 1<<m.random.IntN(6), true
-		m.config.RetriesForever = seed%3 == 0
+		m.config.RetriesForever, m.config.SparesFirstReturn = seed%3 == 0, seed%4 > 0
 		m.config.LookAhead = LookAhead{Records: 1 + m.random.Int64N(100), Bytes: 1 + m.random.Int64N(1000), Ranges: 1 + m.random.IntN(30)}
 		switchMode := func() { m.config.IsOrdered = !m.config.IsOrdered || m.random.IntN(4) > 0 }
 		switchIsolation := func() { m.config.ReadsCommitted = !m.config.ReadsCommitted }

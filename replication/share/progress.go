@@ -28,6 +28,7 @@ type Range struct {
 	First, Last wire.Offset
 	State       State
 	IsGone      bool // they are dead, and were counted as lost
+	WasSpared   bool // a delivery was not counted: see [Config.SparesFirstReturn]
 	Deliveries  int16
 	// Due is when available records may be delivered, 0: at once. In a [Queue] it is also when the
 	// lock of acquired records ends.
@@ -106,8 +107,11 @@ func (p *Progress) Count(now wire.Timestamp, start, end wire.Offset) Counts {
 	return c
 }
 
-// goneFlag is added to the stored state of a range with IsGone.
-const goneFlag = 4
+// These are added to the stored state of a range.
+const (
+	goneFlag   = 4 // for IsGone
+	sparedFlag = 8 // for WasSpared, from level 8 on
+)
 
 // AppendRanges appends ranges in their stored form. Each is five unsigned varints: its distance from
 // the offset after the previous one, its length less one, its state, Deliveries and Due.
@@ -119,6 +123,9 @@ func AppendRanges(b []byte, ranges []Range) []byte {
 		state := uint64(r.State)
 		if r.IsGone {
 			state |= goneFlag
+		}
+		if r.WasSpared {
+			state |= sparedFlag
 		}
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(r.First-next)), uint64(r.Last-r.First))
 		b = binary.AppendUvarint(binary.AppendUvarint(append(b, byte(state)), uint64(r.Deliveries)), uint64(r.Due))
@@ -138,12 +145,15 @@ func DecodeRanges(b []byte, end wire.Offset) (ranges []Range, _ error) {
 			}
 			b = b[n:]
 		}
-		if left := uint64(end - next); end <= next || v[0] >= left || v[1] >= left-v[0] || v[2] >= 2*goneFlag || v[3] > math.MaxInt16 || v[4] > math.MaxInt64 {
+		if left := uint64(end - next); end <= next || v[0] >= left || v[1] >= left-v[0] || v[2] >= 2*sparedFlag || v[3] > math.MaxInt16 || v[4] > math.MaxInt64 {
 			return nil, fmt.Errorf("%w: range %d is %v, and the end is %d", wire.ErrMalformed, len(ranges), v, end)
 		}
 		first := next + wire.Offset(v[0])
 		next = first + wire.Offset(v[1]) + 1
-		ranges = append(ranges, Range{First: first, Last: next - 1, State: State(v[2] &^ goneFlag), IsGone: v[2]&goneFlag != 0, Deliveries: int16(v[3]), Due: wire.Timestamp(v[4])})
+		ranges = append(ranges, Range{
+			First: first, Last: next - 1, Deliveries: int16(v[3]), Due: wire.Timestamp(v[4]),
+			State: State(v[2] &^ (goneFlag | sparedFlag)), IsGone: v[2]&goneFlag != 0, WasSpared: v[2]&sparedFlag != 0,
+		})
 	}
 	return ranges, nil
 }

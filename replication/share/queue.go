@@ -22,6 +22,9 @@ type Config struct {
 	LookAhead      LookAhead
 	// RetriesForever keeps a record after MaxDeliveries failures. It is still delivered alone from then on.
 	RetriesForever bool
+	// SparesFirstReturn says that it is no failure if a record returns once because its member closes or the leader
+	// changes. The application may never have seen it. Further returns count, since the record may be why members close.
+	SparesFirstReturn bool
 	// RetryDelay is how long a record waits after its first delivery. It doubles with each further
 	// one, as long as it is below MaxRetryDelay.
 	RetryDelay, MaxRetryDelay int64
@@ -104,7 +107,8 @@ func New(now wire.Timestamp, c *Config, p Progress) *Queue {
 	q := &Queue{end: p.End, dead: p.Dead, lost: p.Lost, members: map[string]*member{}}
 	for _, r := range p.Ranges {
 		if r.State == Acquired {
-			if !c.RetriesForever { // the failure of a broker must not make a record dead
+			isSpared := c.SparesFirstReturn && !r.WasSpared
+			if !c.RetriesForever && !isSpared { // the failure of a broker must not make a record dead
 				r.Deliveries = min(r.Deliveries, c.MaxDeliveries-1)
 			}
 			if c.IsOrdered && !mutant.ForgetLocks.On() {
@@ -162,7 +166,7 @@ func (q *Queue) InFlight() int64 { return q.summarize().inFlight }
 
 // continues reports whether b follows a, and is in the same state.
 func continues(a, b *Range) bool {
-	return a.Last+1 == b.First && a.State == b.State && a.Deliveries == b.Deliveries && a.Due == b.Due && a.IsGone == b.IsGone
+	return a.Last+1 == b.First && a.State == b.State && a.Deliveries == b.Deliveries && a.Due == b.Due && a.IsGone == b.IsGone && a.WasSpared == b.WasSpared
 }
 
 func appendSpan(spans []span, s span) []span {
@@ -235,6 +239,16 @@ func (q *Queue) fail(now wire.Timestamp, c *Config, s *span) bool {
 	return true
 }
 
+// takeBack ends a delivery whose member has closed, or whose leader has changed. Its result is that of fail.
+func (q *Queue) takeBack(now wire.Timestamp, c *Config, s *span) bool {
+	if !c.SparesFirstReturn || s.WasSpared {
+		return q.fail(now, c, s)
+	}
+	q.version++
+	s.State, s.member, s.Due, s.Deliveries, s.WasSpared = Available, nil, 0, s.Deliveries-1, true
+	return true
+}
+
 // kill makes records dead. It reports whether they wait for a letter.
 func (q *Queue) kill(c *Config, s *span, cause State) bool {
 	q.version++
@@ -243,10 +257,10 @@ func (q *Queue) kill(c *Config, s *span, cause State) bool {
 	return c.HasDeadLetters
 }
 
-// Release ends all deliveries to a member as failed.
+// Release takes back all deliveries to a member whose session has ended.
 func (q *Queue) Release(now wire.Timestamp, c *Config, name string) {
 	if m := q.members[name]; m != nil {
-		q.rewrite(everything, func(s *span, _ *edit) bool { return s.member != m || s.grant != 0 || q.fail(now, c, s) })
+		q.rewrite(everything, func(s *span, _ *edit) bool { return s.member != m || s.grant != 0 || q.takeBack(now, c, s) })
 	}
 }
 
@@ -266,10 +280,14 @@ func (q *Queue) Advance(now wire.Timestamp, c *Config, logStart wire.Offset) {
 			if s.Due == 0 || s.Due > now {
 				return true
 			}
-			if s.Due = 0; s.member != nil {
-				s.member.pace = pace{} // it has got too much
+			switch s.Due = 0; {
+			case s.State != Acquired:
+				return true
+			case s.member == nil:
+				return q.takeBack(now, c, s)
 			}
-			return s.State != Acquired || q.fail(now, c, s)
+			s.member.pace = pace{} // it has got too much
+			return q.fail(now, c, s)
 		})
 	}
 	if logStart <= q.start() {

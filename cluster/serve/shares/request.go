@@ -187,6 +187,9 @@ func (e *exchange) acknowledge(t *target, list []share.Acknowledgement) {
 	if t.Acknowledged.Code = code; code != wire.ErrNone {
 		return
 	}
+	if e.Epoch == CloseEpoch {
+		share.MarkReturns(list)
+	}
 	// As in Kafka, if this broker has delivered nothing of the partition.
 	t.Acknowledged = share.Refusal{Code: wire.ErrUnknownTopicOrPartition, Message: "This server does not host this topic-partition."}
 	e.s.mu.Lock()

@@ -55,6 +55,7 @@ func (s *Service) settingsOf(group string) *groupSettings {
 		c.LookAhead = s.lookAheadNow()
 	}
 	c.HasDeadLetters = c.deadLetterTopic != "" && image.Features()[control.ShareVersion] >= control.ShareVersionOfDeadLetters
+	c.SparesFirstReturn = own.HasOrderedDefaults
 	c.RetriesForever = own.HasOrderedDefaults && !c.HasDeadLetters && text(deliveryLimitSetting) == "" && !ofBroker.IsMaxDeliveriesSet
 	return c
 }

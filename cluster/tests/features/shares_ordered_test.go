@@ -113,16 +113,35 @@ func TestAKeyStaysLockedAfterALostConnectionAndARestart(t *testing.T) {
 	s.writeKeys("b", "b")
 	leaving.wantAll("2:b:1")
 	cutOff.client.Close()
-	closing := kmsg.ShareAcknowledgeRequest{GroupID: new("g"), MemberID: &leaving.id, ShareSessionEpoch: -1}
-	_, err := closing.RequestWith(s.ctx, leaving.client.Broker(int(leaving.leader)))
-	s.check(err)
-	m.wantAll("2:b:2")
+	leaving.close(2, release)
+	m.wantAll("2:b:1")
 	s.node.Restart()
 	s.writeKeys("c")
 	m.wantAll("4:c:1")
 	s.await("Waiting:2 InFlight:3", s.status)
 }
 
+// close closes the member's session, with acknowledgements for the offsets from first on.
+func (m *member) close(first int64, actions ...int8) {
+	m.Helper()
+	m.epoch = -1
+	m.answer(first, actions...)
+}
+
+func TestAClosingMemberDelaysARecordOnlyTheSecondTime(t *testing.T) {
+	s := newOrderedSite(t, nil)
+	s.setGroup("kraftgo.share.retry.delay.ms=3600000")
+	m := s.join("m")
+	s.writeKeys("a", "b", "c")
+	m.wantAll("0:a:1 1:b:1 2:c:1")
+	m.close(0, release, accept)
+	s.node.Restart()
+	m.wantAll("0:a:1 2:c:1")
+	m.close(0, release)
+	s.await("InFlight:0 Delayed:2", s.status)
+}
+
+// Only the first return of a record is free.
 func TestTheLocksOfAnEarlierLeaderEnd(t *testing.T) {
 	wait.Long(t)
 	s := newOrderedSite(t, map[string]string{"group.share.min.record.lock.duration.ms": "1000"})
@@ -130,8 +149,11 @@ func TestTheLocksOfAnEarlierLeaderEnd(t *testing.T) {
 	s.writeKeys("a", "a")
 	m.wantAll("0:a:1")
 	s.setGroup("share.record.lock.duration.ms=1000")
+	s.setGroup("kraftgo.share.retry.delay.ms=3600000")
 	s.node.Restart()
-	m.want("[0:a:2]")
+	m.want("[0:a:1]")
+	s.node.Restart()
+	s.await("InFlight:0 Delayed:1", func() string { m.wantAll(""); return s.status() })
 }
 
 // The key of a record that is gone is not known, and its member may still work on it.

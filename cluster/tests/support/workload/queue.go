@@ -42,6 +42,7 @@ type fate struct {
 	mayBeAccepted bool      // a member has sent that
 	finishedAt    time.Time // when the first accept or reject was confirmed
 	last          *delivery // the one with the highest count
+	wasSpared     bool      // an ordered queue has repeated a count, which it may do once
 }
 
 // delivery is an offset that a member has got.
@@ -53,6 +54,7 @@ type delivery struct {
 	action              int8
 	isAnswered          bool // the member has sent its action, or has lost its session
 	isGivenBack         bool // the member has sent an action that ends its lock
+	isConfirmed         bool // the broker has confirmed such an action
 	wasTaken            bool // the same broker has delivered the offset again before that
 }
 
@@ -159,12 +161,16 @@ func (q *queue) noteDelivery(d *delivery) (wrong *violation) {
 	if q.isFinal && d.action != corrupt {
 		d.action = accept
 	}
-	switch last := f.last; {
+	last := f.last
+	isRepeated := last != nil && d.sentAt.After(last.receivedAt) && d.count <= last.count && d.count < maxDeliveries
+	isSpared := isRepeated && q.latest != nil && !f.wasSpared && d.count == last.count && !last.isConfirmed
+	switch {
 	case !f.finishedAt.IsZero() && d.sentAt.After(f.finishedAt):
 		return broken(ruleShareReturns, "broker %d delivers offset %d, whose acknowledgement was confirmed at %s", d.broker, d.offset, f.finishedAt.UTC().Format(timeFormat))
-	case d.count > maxDeliveries || last != nil && d.sentAt.After(last.receivedAt) && d.count <= last.count && d.count < maxDeliveries:
+	case d.count > maxDeliveries || isRepeated && !isSpared:
 		return broken(ruleShareCounts, "broker %d delivers offset %d with count %d, after count %d", d.broker, d.offset, d.count, last.count)
-	case last == nil || d.count > last.count:
+	case last == nil || d.count > last.count || isSpared:
+		f.wasSpared = f.wasSpared || isSpared
 		if last != nil && last.broker == d.broker && !last.isAnswered && d.receivedAt.Before(last.sentAt.Add(lockDuration)) {
 			last.wasTaken = true
 		}

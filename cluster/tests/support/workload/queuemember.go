@@ -223,6 +223,7 @@ func (m *queueMember) confirm(name partitionName, answered []*delivery) {
 	m.queue.mu.Lock()
 	defer m.queue.mu.Unlock()
 	for _, d := range answered {
+		d.isConfirmed = d.isConfirmed || d.partitionName == name && d.isGivenBack
 		if f := m.queue.fates[d.offsetName]; d.partitionName == name && (d.action == accept || d.action == reject) {
 			f.finishedAt = cmp.Or(f.finishedAt, time.Now())
 		}

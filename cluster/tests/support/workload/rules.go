@@ -33,7 +33,7 @@ const (
 	ruleKeyLocks     rule = "an ordered queue gives a key to no second member while its lock holds"
 	ruleShareReturns rule = "no record returns after its acknowledgement was confirmed"
 	ruleShareExists  rule = "a member acquires only offsets that have a record"
-	ruleShareCounts  rule = "the delivery count rises, up to its limit"
+	ruleShareCounts  rule = "the delivery count rises, up to its limit; an ordered queue may repeat it once"
 	ruleShareLoses   rule = "each record is accepted, has a dead letter, or is counted as lost"
 	ruleOneLetter    rule = "a dead record has one letter"
 	ruleRecovers     rule = "the cluster works after the faults"
