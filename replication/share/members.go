@@ -107,14 +107,27 @@ func (q *Queue) countOthers(c *Config, r *Request, self *member) (others rivals)
 	return others
 }
 
+// Held returns the number of records that a member has acquired.
+func (q *Queue) Held(name string) int64 {
+	if m := q.members[name]; m != nil {
+		q.summarize()
+		return m.held
+	}
+	return 0
+}
+
+// HoldsBack reports whether records below end may be waiting for the acknowledgements of others.
+func (q *Queue) HoldsBack(end wire.Offset) bool {
+	return (q.isShared || q.order != nil) && (q.end < end || q.summarize().firstDue < len(q.spans))
+}
+
 // Patience returns after how many milliseconds a member's fetch should end without records; 0: at its own time.
 //
 // A client that fetches ahead sends its acknowledgements only after that fetch has ended. But the records below
 // end that it does not get may wait for just these acknowledgements.
 func (q *Queue) Patience(name string, end wire.Offset) int64 {
-	hasUndelivered, m := q.end < end || q.summarize().firstDue < len(q.spans), q.members[name]
-	if q.summarize(); m == nil || m.held == 0 || !hasUndelivered || !q.isShared && q.order == nil {
+	if q.Held(name) == 0 || !q.HoldsBack(end) {
 		return 0
 	}
-	return max(int64(q.now-m.busySince)/4, minPatience)
+	return max(int64(q.now-q.members[name].busySince)/4, minPatience)
 }

@@ -14,7 +14,8 @@
 // For an ordered queue the leader also reads the keys (lookahead.go), and a planned leader change waits for its
 // members (drain.go). Members that share a batch get only their own records of it (excerpts.go).
 //
-// In a large session, fetches skip the queues that have delivered all records (parking.go).
+// New records wake one waiting fetch after the other (waiting.go). In a large session, fetches skip the queues that
+// have delivered all records (parking.go).
 //
 // # What if
 //

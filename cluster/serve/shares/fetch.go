@@ -31,6 +31,7 @@ type attempt struct {
 // fetch acquires records, and waits until there are some, or the time is over.
 func (e *exchange) fetch(added map[wire.TopicIDPartition]bool) {
 	began := time.Now()
+	defer e.passOffersOn()
 	defer e.setWaiting(false)
 	e.checkStates(e.targets, added)
 	for isFirst := true; ; isFirst = false {
@@ -43,6 +44,7 @@ func (e *exchange) fetch(added map[wire.TopicIDPartition]bool) {
 		if a.hasRecords {
 			e.setWaiting(false)
 		}
+		e.passOffersOn()
 		if a.hasRecords && (e.confirm(e.targets) || e.storing.Err() != nil) || a.hasError {
 			return
 		}
@@ -58,7 +60,7 @@ func (e *exchange) fetch(added map[wire.TopicIDPartition]bool) {
 		}
 		if !a.hasMore && !a.hasRecords && wait > 0 {
 			e.setWaiting(true)
-			e.wait(e.targets, wait)
+			e.wait(wait)
 		}
 		if e.fetching.Err() != nil {
 			return
@@ -154,6 +156,7 @@ func (e *exchange) acquireFrom(t *target, request share.Request, bytesLeft int, 
 			t.Records, bytesLeft, a.hasMore = r.finish(), r.bytesLeft, a.hasMore || r.hasMore
 			t.pending, unreadable = cmp.Or(r.pending, t.pending), cmp.Or(r.unreadable(), unreadable)
 		}
+		t.isHolder = q.machine.Held(e.Member) > 0
 		patience := time.Duration(q.machine.Patience(e.Member, request.End)) * time.Millisecond
 		if t.isImpatient = patience > 0; t.isImpatient {
 			a.patience = min(patience, cmp.Or(a.patience, patience))
@@ -195,10 +198,10 @@ func (e *exchange) findQueue(t *target, topicCode wire.ErrorCode) {
 		t.Code = wire.ErrNotLeaderOrFollower
 		return
 	}
-	t.highWatermark = t.partition.HighWatermark()
 	e.s.mu.Lock()
 	t.wakeups = t.queue.wakeups
 	e.s.mu.Unlock()
+	t.highWatermark = t.partition.HighWatermark() // second, so that the wakeups count each later change
 }
 
 // bytesToDeliver estimates the bytes that count for MinBytes.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/coordinator/groups/assignor"
-	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -20,20 +19,21 @@ type Conditions struct {
 	MayServeReads bool
 }
 
-// parking lets the fetches of a session skip the queues that have delivered all records. Such a queue wakes when its
-// high watermark or leader changes, when it has news or is dropped, when the conditions change, when a request
-// names it, and when the coordinator is to be asked about it. Service.mu guards a parking.
+// parking lets the fetches of a session skip the queues that have delivered all records. Such a queue wakes when it
+// offers records or is dropped, when the conditions change, when a request names it, and when the coordinator is to
+// be asked about it. Service.mu guards a parking.
 type parking struct {
 	parked     map[wire.TopicIDPartition]parkedQueue
 	awake      []wire.TopicIDPartition // may have duplicates, parked partitions, and some that have left the session
 	conditions Conditions
 	wakeups    int64
-	wake       chan struct{} // of the fetch that has waited last
+	waiter     *exchange // the fetch that waits now; nil: none does
+	nextCheck  time.Time // no later than the checkAt of any parked queue; zero: there is none
 }
 
 type parkedQueue struct {
-	queue *queue
-	wait  *replica.FetchWait
+	queue   *queue
+	checkAt time.Time
 }
 
 // wakeLocked ends the parking of a partition, if it is parked.
@@ -44,10 +44,39 @@ func (k *parking) wakeLocked(id wire.TopicIDPartition) {
 	}
 	delete(k.parked, id)
 	delete(p.queue.parkedIn, k)
-	p.wait.Cancel()
 	k.awake = append(k.awake, id)
 	k.wakeups++
-	signal(k.wake)
+	if k.waiter != nil {
+		signal(k.waiter.wake)
+	}
+}
+
+func (k *parking) wakeAllLocked() {
+	for id := range k.parked {
+		k.wakeLocked(id)
+	}
+}
+
+func (k *parking) noteCheckLocked(at time.Time) {
+	if k.nextCheck.IsZero() || at.Before(k.nextCheck) {
+		k.nextCheck = at
+	}
+}
+
+// wakeUncheckedLocked wakes the queues about which the coordinator is to be asked.
+func (k *parking) wakeUncheckedLocked() {
+	now := time.Now()
+	if now.Before(k.nextCheck) {
+		return
+	}
+	k.nextCheck = time.Time{}
+	for id, p := range k.parked {
+		if now.Before(p.checkAt) {
+			k.noteCheckLocked(p.checkAt)
+		} else {
+			k.wakeLocked(id)
+		}
+	}
 }
 
 // findTargets adds the partitions of the session that are not parked to the targets, unless these have them.
@@ -58,10 +87,9 @@ func (e *exchange) findTargets() {
 	k := &e.session.parking
 	if k.conditions != e.conditions {
 		k.conditions = e.conditions
-		for id := range k.parked {
-			k.wakeLocked(id)
-		}
+		k.wakeAllLocked()
 	}
+	k.wakeUncheckedLocked()
 	k.awake = slices.DeleteFunc(k.awake, func(id wire.TopicIDPartition) bool {
 		_, isParked := k.parked[id]
 		_, isInSession := slices.BinarySearchFunc(e.session.partitions, id, assignor.Compare)
@@ -94,40 +122,27 @@ func (e *exchange) parkIdle() {
 
 func (e *exchange) park(t *target) bool {
 	q, k, id := t.queue, &e.session.parking, t.ID
-	if q == nil || t.isReported || t.isImpatient || t.Code != wire.ErrNone || t.grant.Records > 0 || !q.hasDelivered(e.settings, t.highWatermark) {
+	if q == nil || t.isReported || t.isHolder || t.Code != wire.ErrNone || t.grant.Records > 0 || !q.hasDelivered(e.settings, t.highWatermark) {
 		return false
 	}
-	var w *replica.FetchWait
-	w = replica.NewFetchWait(true, func() {
-		q.s.mu.Lock()
-		defer q.s.mu.Unlock()
-		if k.parked[id].wait == w {
-			k.wakeLocked(id)
-		}
-	})
-	// What has changed since the pass is checked after the watch has begun, so that no change is missed.
-	w.Watch(t.partition, t.highWatermark)
-	leads := q.checkLeads(t.partition) == wire.ErrNone
 	e.s.mu.Lock()
 	defer e.s.mu.Unlock()
-	hasChanged := !leads || q.wakeups != t.wakeups || q.dropped != wire.ErrNone || k.conditions != e.conditions
+	hasChanged := q.wakeups != t.wakeups || q.dropped != wire.ErrNone || k.conditions != e.conditions
 	if hasChanged || e.fetching.Err() != nil { // the session's next fetch may have named the partition
-		w.Cancel()
-	}
-	untilCheck := checkInterval
-	if q.storedTicket == q.ticket {
-		untilCheck -= time.Since(q.storedAt)
-	}
-	if !w.Start(untilCheck) {
 		return false
 	}
+	checkAt := time.Now().Add(checkInterval)
+	if q.storedTicket == q.ticket {
+		checkAt = q.storedAt.Add(checkInterval)
+	}
+	k.noteCheckLocked(checkAt)
 	if k.parked == nil {
 		k.parked = map[wire.TopicIDPartition]parkedQueue{}
 	}
 	if q.parkedIn == nil {
 		q.parkedIn = map[*parking]struct{}{}
 	}
-	k.parked[id], q.parkedIn[k] = parkedQueue{q, w}, struct{}{}
+	k.parked[id], q.parkedIn[k] = parkedQueue{q, checkAt}, struct{}{}
 	return true
 }
 

@@ -1,6 +1,7 @@
 package shares
 
 import (
+	"container/list"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -43,6 +44,7 @@ type queue struct {
 	token, sequence                         int64
 	seenVersion                             int64       // of the machine, when sequence last rose
 	next                                    wire.Offset // of the machine, after the last turn; -1: none
+	highWatermark                           wire.Offset // after the last turn
 	usedAt                                  time.Time
 	isWritingLetters                        bool
 	letterBatch                             share.LetterBatch // the last one that was sent, or the next
@@ -54,8 +56,12 @@ type queue struct {
 	isUnstored           bool          // the queue is in group.unstored
 	stored               chan struct{} // is closed when storedTicket or dropped changes; nil: no one waits
 	dropped              wire.ErrorCode
-	wakeups              int64 // counts the changes that may give a waiting fetch something
-	waiting              map[chan struct{}]struct{}
+	wakeups              int64                  // counts the changes that may give a waiting fetch something
+	ready                int64                  // about how many records a fetch could get
+	waiters              list.List              // of waiter, the longest waiting one first
+	patientHolders       map[*exchange]struct{} // those of them that hold records, and wait for their full time
+	watch                *replica.FetchWait     // see watchLog
+	watched              *replica.Partition
 	parkedIn             map[*parking]struct{}
 	timer                *time.Timer
 	timerAt              wire.Timestamp
@@ -140,7 +146,8 @@ func (s *Service) dropLocked(q *queue, code wire.ErrorCode) {
 		q.timer.Stop()
 	}
 	q.notifyStoredLocked()
-	q.wakeLocked()
+	q.wakeAllLocked()
+	q.endWatchLocked()
 	q.drainLocked(nil)
 	q.noteLookAheadLocked(0, 0)
 	delete(q.group.queues, q.id)
@@ -164,16 +171,6 @@ func (q *queue) notifyStoredLocked() {
 	if q.stored != nil {
 		close(q.stored)
 		q.stored = nil
-	}
-}
-
-func (q *queue) wakeLocked() {
-	q.wakeups++
-	for c := range q.waiting {
-		signal(c)
-	}
-	for k := range q.parkedIn {
-		k.wakeLocked(q.id)
 	}
 }
 
@@ -240,8 +237,15 @@ func (q *queue) endStep(now wire.Timestamp, c *groupSettings) (ticket int64) {
 	if !ok {
 		next = -1
 	}
-	hasNews := ok && (isChanged || next != q.next) && next < q.partition().HighWatermark()
-	q.next = next
+	p := q.partition()
+	highWatermark, ready := p.HighWatermark(), int64(0)
+	end := c.readableEnd(p, highWatermark)
+	if ok && next < end {
+		ready = 1
+	}
+	hasNews := ready > 0 && (isChanged || next != q.next) || highWatermark != q.highWatermark
+	q.next, q.highWatermark = next, highWatermark
+	defer q.watchLog(p, highWatermark)
 	if !q.isWritingLetters && len(q.machine.DeadRecords(1)) > 0 {
 		q.isWritingLetters = true
 		q.s.spawn(q.writeLetters)
@@ -254,8 +258,12 @@ func (q *queue) endStep(now wire.Timestamp, c *groupSettings) (ticket int64) {
 	if isChanged {
 		q.drawTicketLocked()
 	}
-	if hasNews {
-		q.wakeLocked()
+	if q.ready = ready; hasNews {
+		q.wakeups++
+		q.offerLocked()
+	}
+	if ready == 0 && len(q.patientHolders) > 0 && q.machine.HoldsBack(end) {
+		q.wakeHoldersLocked()
 	}
 	q.noteLookAheadLocked(blocked, lookAheadBytes)
 	q.hasHolders = c.IsOrdered && q.machine.InFlight() > 0
@@ -275,7 +283,7 @@ func (q *queue) onTimer() {
 		isUnused := time.Since(q.usedAt) >= idleTimeout && q.machine.IsIdle() && q.machine.Version() == q.seenVersion
 		q.s.mu.Lock()
 		defer q.s.mu.Unlock()
-		if q.timerAt = share.Never; isUnused && q.storedTicket == q.ticket && len(q.waiting) == 0 {
+		if q.timerAt = share.Never; isUnused && q.storedTicket == q.ticket && q.waiters.Len() == 0 {
 			q.s.dropLocked(q, wire.ErrFencedStateEpoch)
 		}
 	})

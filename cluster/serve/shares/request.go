@@ -1,6 +1,7 @@
 package shares
 
 import (
+	"container/list"
 	"context"
 	"slices"
 	"time"
@@ -64,7 +65,9 @@ type exchange struct {
 	// targets has those of the partitions to fetch that are not parked. Both are sorted.
 	targets      []target
 	partitions   []wire.TopicIDPartition
-	isWaiting    bool // it is in Service.waiting
+	isWaiting    bool          // it is in Service.waiting
+	wake         chan struct{} // of its last wait; guarded by Service.mu
+	offers       []*queue      // that have woken it, and no other fetch
 	excerptBytes int
 	conditions   Conditions // when targets was last completed
 	wakeups      int64      // of the session's parking at that time
@@ -89,14 +92,14 @@ type target struct {
 	wakeups       int64
 	pending       context.Context // is done when the bucket has answered; nil: nothing is awaited
 	isImpatient   bool            // see [share.Queue.Patience]
+	isHolder      bool            // the member holds records of the queue
+
+	waiter *list.Element // in the queue's waiters, while the fetch waits
 }
 
 // limit returns the end of what the fetch may read.
 func (t *target) limit(c *groupSettings) wire.Offset {
-	if c.ReadsCommitted {
-		return t.partition.Log().LastStableOffset(t.highWatermark)
-	}
-	return t.highWatermark
+	return c.readableEnd(t.partition, t.highWatermark)
 }
 
 // storeTimeout is how long a request waits for the coordinator.

@@ -67,8 +67,7 @@ func (s *Service) openSession(r *Request, endFetch context.CancelFunc) (_ *sessi
 	present := old
 	if r.Epoch == OpenEpoch {
 		if old != nil { // the member keeps its locks
-			old.stopWatch()
-			old.endFetch()
+			old.endLocked()
 		}
 		present = &session{sessionKey: key, endFetch: func() {}}
 		present.stopWatch = context.AfterFunc(r.Connection, func() { s.spawn(func() { s.connectionClosed(present) }) })
@@ -81,6 +80,9 @@ func (s *Service) openSession(r *Request, endFetch context.CancelFunc) (_ *sessi
 	present.parking.awake = slices.AppendSeq(present.parking.awake, maps.Keys(added))
 	for _, p := range r.Partitions {
 		present.parking.wakeLocked(p.ID)
+	}
+	for _, id := range r.Forgotten {
+		present.parking.wakeLocked(id)
 	}
 	present.partitions, present.epoch = partitions, r.Epoch%math.MaxInt32+1
 	return present, partitions, added, wire.ErrNone
@@ -108,9 +110,14 @@ func updated(partitions []wire.TopicIDPartition, r *Request) (_ []wire.TopicIDPa
 	return slices.Clone(partitions), added // without the room of the forgotten ones
 }
 
-func (s *Service) removeLocked(e *session) {
+func (e *session) endLocked() {
 	e.stopWatch()
 	e.endFetch()
+	e.parking.wakeAllLocked() // so that the queues forget it
+}
+
+func (s *Service) removeLocked(e *session) {
+	e.endLocked()
 	s.sessionPartitions -= len(e.partitions)
 	delete(s.sessions, e.sessionKey)
 }

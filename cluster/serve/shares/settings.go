@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -80,4 +81,12 @@ func (c *groupSettings) startAt(now time.Time) int64 {
 		return earliest
 	}
 	return latest
+}
+
+// readableEnd returns the end of what the group may read of a replica with a high watermark.
+func (c *groupSettings) readableEnd(p *replica.Partition, highWatermark wire.Offset) wire.Offset {
+	if c.ReadsCommitted {
+		return p.Log().LastStableOffset(highWatermark)
+	}
+	return highWatermark
 }

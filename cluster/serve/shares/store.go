@@ -118,7 +118,7 @@ func (q storing) endCall(code wire.ErrorCode) bool {
 		q.storedTicket, q.storedAt = q.sentTicket, time.Now()
 		q.endDrainIfDoneLocked()
 		if q.notifyStoredLocked(); q.isOpening {
-			q.wakeLocked()
+			q.wakeAllLocked()
 		}
 	case wire.ErrFencedLeaderEpoch:
 		q.s.dropLocked(q.queue, wire.ErrNotLeaderOrFollower)

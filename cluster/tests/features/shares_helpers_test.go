@@ -124,7 +124,8 @@ type member struct {
 	leader  int32
 	topicID [16]byte
 
-	unacquired int // the records in its responses that it has not acquired
+	partitions int32 // of t, for fetchWide; 0: widePartitions
+	unacquired int   // the records in its responses that it has not acquired
 }
 
 // join adds a member to the group. It fails unless the response has the member's partition.

@@ -1,6 +1,7 @@
 package features
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"testing"
@@ -21,7 +22,7 @@ func (m *member) fetchWide(wait time.Duration) string {
 	request.GroupID, request.MemberID, request.ShareSessionEpoch, request.MaxRecords, request.BatchSize = new("g"), &m.id, m.epoch, 500, 500
 	if request.MaxWaitMillis = int32(wait.Milliseconds()); m.epoch == 0 {
 		request.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: m.topicID}}
-		for p := range int32(widePartitions) {
+		for p := range cmp.Or(m.partitions, widePartitions) {
 			request.Topics[0].Partitions = append(request.Topics[0].Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
 		}
 	}
