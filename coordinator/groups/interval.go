@@ -21,16 +21,16 @@ const (
 // javaSoftware is the name of Kafka's own client in ApiVersions.
 const javaSoftware = "apache-kafka-java"
 
-// bearsShortIntervals reports whether a library, named as in ApiVersions, takes the heartbeat interval
-// only as a pause. librdkafka also takes it as the time limit of its next heartbeat, after which it
-// drops the connection. Its bindings have names of their own, so this is a list of the others.
-func bearsShortIntervals(software string) bool {
-	return software == javaSoftware || software == "kgo" || software == "kraftgo"
+// MayBeLibrdkafka reports whether a library, named as in ApiVersions, may be librdkafka. Its bindings have
+// names of their own, so this is a list of the others.
+func MayBeLibrdkafka(software string) bool {
+	return software != javaSoftware && software != "kgo" && software != "kraftgo"
 }
 
 // fitInterval returns the interval for a client, if the group would like its members to use wanted.
 func fitInterval(wanted time.Duration, to *Caller, session time.Duration) time.Duration {
-	if !bearsShortIntervals(to.Software) {
+	// librdkafka also takes the interval as the time limit of its next heartbeat, after which it drops the connection.
+	if MayBeLibrdkafka(to.Software) {
 		wanted = maxStableInterval // Kafka's default
 	}
 	// The threads of the Java client spin while a heartbeat is due and the last one is unanswered.

@@ -75,8 +75,8 @@ func (q *Queue) candidates(c *Config) iter.Seq[span] {
 	return q.due(c)
 }
 
-// countReady returns the number of candidates below end. It stops counting when it has enough.
-func (q *Queue) countReady(c *Config, end wire.Offset, enough int64) (n int64) {
+// CountReady returns the number of candidates below end. It stops counting when it has enough.
+func (q *Queue) CountReady(c *Config, end wire.Offset, enough int64) (n int64) {
 	for s := range q.candidates(c) {
 		if n >= enough || s.First >= end {
 			break

@@ -66,7 +66,7 @@ func (q *Queue) fairShare(c *Config, r *Request) int64 {
 	if q.isShared = others.idle > 0 || q.isShared && inFlight > self.held; !q.isShared && q.order == nil {
 		return unlimited
 	}
-	work := min(inFlight+q.countReady(c, r.End, c.MaxLocks), c.MaxLocks) - others.heldByAbsent
+	work := min(inFlight+q.CountReady(c, r.End, c.MaxLocks), c.MaxLocks) - others.heldByAbsent
 	members := 1 + others.busy + others.idle
 	more := max((work+members-1)/members, self.recordsIn(quickWork)) - self.held
 	if allowance := self.allowance(c); q.order != nil {

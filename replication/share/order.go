@@ -195,7 +195,7 @@ func (q *Queue) isLookAheadFull(c *Config) bool {
 // NextScan returns what must be read and passed to [Queue.AddKeys], if members lack work. Only one scan may be
 // under way at a time.
 func (q *Queue) NextScan(c *Config) (Scan, bool) {
-	if q.order == nil || q.isLookAheadFull(c) || q.countReady(c, endless, minReady) >= minReady {
+	if q.order == nil || q.isLookAheadFull(c) || q.CountReady(c, endless, minReady) >= minReady {
 		return Scan{}, false
 	}
 	if s := q.spanAt(q.order.scannedTo); q.order.isHeldUp && s != nil && s.State == Acquired {

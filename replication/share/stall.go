@@ -19,7 +19,7 @@ func (q *Queue) Stall(c *Config) (_ Stall, isStalled bool) {
 	if o == nil {
 		return Stall{}, false
 	}
-	isFull := q.isLookAheadFull(c) && q.countReady(c, endless, 1) == 0
+	isFull := q.isLookAheadFull(c) && q.CountReady(c, endless, 1) == 0
 	if q.now > o.fullAt+stallTime {
 		o.fullSince = q.now
 	}

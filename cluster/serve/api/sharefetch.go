@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 	"github.com/kraftgo/kraftgo/cluster/serve/shares"
+	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/groups/assignor"
 	"github.com/kraftgo/kraftgo/coordinator/groups/sharegroup"
 	"github.com/kraftgo/kraftgo/replication/share"
@@ -142,6 +143,7 @@ var shareFetchHandler = handleAsync(message.KeyShareFetch, func(b *Broker, r *li
 		q.MaxWait = 0
 	}
 	software, _ := r.Software()
+	q.IsSerial = groups.MayBeLibrdkafka(software)
 	go func() { b.replyToShareFetch(r, b.Shares.Serve(q), software) }()
 })
 

@@ -23,13 +23,15 @@ type call struct {
 	Look    []lookup                `json:"Look,omitempty"`
 	Resume  []wire.TopicIDPartition `json:"Resume,omitempty"`
 	Letters *letters                `json:"Letters,omitempty"`
+	Summon  int64                   `json:"Summon,omitempty"` // a number of serial members
 }
 
 type answer struct {
-	Codes     []wire.ErrorCode    `json:"Codes,omitempty"`  // for Store
-	Opened    []groups.ShareState `json:"Opened,omitempty"` // for the states of Store without a token
-	Positions []position          `json:"Positions,omitempty"`
-	Refusal   share.Refusal       `json:"Refusal,omitzero"` // of Letters
+	Codes            []wire.ErrorCode    `json:"Codes,omitempty"`  // for Store
+	Opened           []groups.ShareState `json:"Opened,omitempty"` // for the states of Store without a token
+	Positions        []position          `json:"Positions,omitempty"`
+	Refusal          share.Refusal       `json:"Refusal,omitzero"`           // of Letters
+	HasSerialMembers bool                `json:"HasSerialMembers,omitempty"` // for Summon
 
 	openedBytes int
 }
@@ -118,6 +120,8 @@ func (s *Service) serve(ctx context.Context, c *call) (*answer, error) {
 		s.store(string(c.Group))
 	case c.Letters != nil:
 		a.Refusal = s.appendLetters(ctx, c.Group, c.Letters)
+	case c.Summon > 0:
+		a.HasSerialMembers = s.followSummons(string(c.Group), c.Summon)
 	default:
 		return nil, errors.New("this broker does not know the call about share groups: upgrade it")
 	}

@@ -15,7 +15,7 @@
 // members (drain.go). Members that share a batch get only their own records of it (excerpts.go).
 //
 // New records wake one waiting fetch after the other (waiting.go). In a large session, fetches skip the queues that
-// have delivered all records (parking.go).
+// have delivered all records (parking.go). If no member waits here, some are called from other brokers (summons.go).
 //
 // # What if
 //

@@ -241,7 +241,7 @@ func (q *queue) endStep(now wire.Timestamp, c *groupSettings) (ticket int64) {
 	highWatermark, ready := p.HighWatermark(), int64(0)
 	end := c.readableEnd(p, highWatermark)
 	if ok && next < end {
-		ready = 1
+		ready = max(q.machine.CountReady(&c.Config, end, maxSummoned), 1) // the keys may not be read yet
 	}
 	hasNews := ready > 0 && (isChanged || next != q.next) || highWatermark != q.highWatermark
 	q.next, q.highWatermark = next, highWatermark

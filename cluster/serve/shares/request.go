@@ -27,6 +27,8 @@ type Request struct {
 	Conditions func() Conditions
 
 	IsFetch bool
+	// IsSerial says that the client may fetch from only one broker at a time.
+	IsSerial bool
 	share.Request
 	Forgotten          []wire.TopicIDPartition
 	MaxWait            time.Duration
@@ -68,6 +70,7 @@ type exchange struct {
 	isWaiting    bool          // it is in Service.waiting
 	wake         chan struct{} // of its last wait; guarded by Service.mu
 	offers       []*queue      // that have woken it, and no other fetch
+	isSummoned   bool          // guarded by Service.mu
 	excerptBytes int
 	conditions   Conditions // when targets was last completed
 	wakeups      int64      // of the session's parking at that time

@@ -74,12 +74,13 @@ type Service struct {
 	sessionPartitions int
 	// waiting has, by group, the fetches that have waited for records, and have got none yet.
 	waiting map[string]map[*exchange]struct{}
+	serial  map[string]*serialMembers // by group
 }
 
 // New returns a running service.
 func New(o Options) *Service {
 	s := &Service{opts: o, groups: map[string]*group{}, sessions: map[sessionKey]*session{}, metadataChanged: make(chan struct{}, 1), building: make(chan struct{}, 2)}
-	s.waiting = map[string]map[*exchange]struct{}{}
+	s.waiting, s.serial = map[string]map[*exchange]struct{}{}, map[string]*serialMembers{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.running.Go(func() {
 		for {

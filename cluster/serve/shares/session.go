@@ -21,6 +21,7 @@ type sessionKey struct{ group, member string }
 // session has the partitions that a member fetches from this broker. Service.mu guards it.
 type session struct {
 	sessionKey
+	isSerial   bool
 	epoch      int32                   // of the next request
 	partitions []wire.TopicIDPartition // sorted; replaced, and never changed
 	parking    parking
@@ -66,10 +67,11 @@ func (s *Service) openSession(r *Request, endFetch context.CancelFunc) (_ *sessi
 	s.sessionPartitions += growth
 	present := old
 	if r.Epoch == OpenEpoch {
+		present = &session{sessionKey: key, isSerial: r.IsSerial, endFetch: func() {}}
+		s.countSerialLocked(present, 1)
 		if old != nil { // the member keeps its locks
-			old.endLocked()
+			s.endLocked(old)
 		}
-		present = &session{sessionKey: key, endFetch: func() {}}
 		present.stopWatch = context.AfterFunc(r.Connection, func() { s.spawn(func() { s.connectionClosed(present) }) })
 		s.sessions[key] = present
 	}
@@ -110,14 +112,15 @@ func updated(partitions []wire.TopicIDPartition, r *Request) (_ []wire.TopicIDPa
 	return slices.Clone(partitions), added // without the room of the forgotten ones
 }
 
-func (e *session) endLocked() {
+func (s *Service) endLocked(e *session) {
+	s.countSerialLocked(e, -1)
 	e.stopWatch()
 	e.endFetch()
 	e.parking.wakeAllLocked() // so that the queues forget it
 }
 
 func (s *Service) removeLocked(e *session) {
-	e.endLocked()
+	s.endLocked(e)
 	s.sessionPartitions -= len(e.partitions)
 	delete(s.sessions, e.sessionKey)
 }

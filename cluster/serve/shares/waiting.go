@@ -56,6 +56,9 @@ func (e *exchange) wait(timeout time.Duration) {
 			signal(wake)
 		}
 	}
+	if e.MaxWait > 0 && e.takeSummonsLocked() { // a fetch that is late already waits for a queue to open
+		signal(wake)
+	}
 	for i := range e.targets {
 		t := &e.targets[i]
 		if t.queue != nil && !t.queue.addWaiterLocked(e, t) {
@@ -76,6 +79,9 @@ func (e *exchange) wait(timeout time.Duration) {
 	}
 	e.s.mu.Lock()
 	defer e.s.mu.Unlock()
+	if e.isSummoned {
+		e.MaxWait = 0
+	}
 	if k.waiter == e {
 		k.waiter = nil
 	}
@@ -129,6 +135,7 @@ func (q *queue) offerLocked() {
 	for k := range q.parkedIn { // whichever of these fetches next must find the records
 		k.wakeLocked(q.id)
 	}
+	q.s.summonLocked(q.group.id, q.ready)
 }
 
 func (e *exchange) takeOfferLocked(q *queue) {
