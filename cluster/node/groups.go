@@ -78,10 +78,11 @@ func (n *Node) openCoordinators() (err error) {
 			return n.metadata.Image().Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})
 		},
 		ShareLeaders: &n.shares, LogEnds: n.shares.logEnds, MaxShareStates: maxSessionPartitions(memory.Limit()),
-		CatchUp:  n.catchUpMetadata,
-		MayServe: n.agent.Load().MayServeReads,
-		Confirm:  n.coordinators.confirmer.confirm,
-		Config:   groupConfig(&n.settings.atStart.Groups),
+		WideMembers: n.shares.wideMembers,
+		CatchUp:     n.catchUpMetadata,
+		MayServe:    n.agent.Load().MayServeReads,
+		Confirm:     n.coordinators.confirmer.confirm,
+		Config:      groupConfig(&n.settings.atStart.Groups),
 	})
 	client, id := n.connections.client, n.dir.Broker
 	n.coordinators.producerIDs = lifecycle.NewProducerIDs(func(ctx context.Context) (wire.ProducerID, error) { return client.AllocateProducerIDs(ctx, id) })

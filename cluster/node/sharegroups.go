@@ -58,6 +58,13 @@ func (g *shareGroups) Resume(ctx context.Context, group string, partitions []wir
 	}
 }
 
+func (g *shareGroups) wideMembers(group string) int {
+	if s := g.Load(); s != nil {
+		return s.WideMembers(group)
+	}
+	return 0 // no member is served yet
+}
+
 // logEnds is called only for clients, like Starts.
 func (g *shareGroups) logEnds(ctx context.Context, partitions []wire.TopicIDPartition) map[wire.TopicIDPartition]wire.Offset {
 	return g.Load().LogEnds(ctx, partitions)

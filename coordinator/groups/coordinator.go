@@ -24,11 +24,13 @@ type Coordinator struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup // goroutines that wait for the controller, or match regular expressions
 	// resolving has a token while regular expressions are matched, so that this takes one processor.
-	resolving   chan struct{}
-	members     atomic.Int64 // of all consumer, share and streams groups
-	shareStates atomic.Int64 // the share groups, and their states of partitions
-	groupCount  atomic.Int64 // of all shards
-	idBytes     atomic.Int64 // of these groups
+	resolving    chan struct{}
+	members      atomic.Int64 // of all consumer, share and streams groups
+	shareStates  atomic.Int64 // the share groups, and their states of partitions
+	shareMembers atomic.Int64
+	sharePairs   atomic.Int64 // of a member and a partition that is assigned to it
+	groupCount   atomic.Int64 // of all shards
+	idBytes      atomic.Int64 // of these groups
 	// assignedBytes is the sum of groupShard.assignedBytes.
 	assignedBytes atomic.Int64
 }

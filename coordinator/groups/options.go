@@ -82,6 +82,9 @@ type Options struct {
 	// MaxShareStates is at how many share groups and partitions of these no further group is created. They are in
 	// memory, and never expire. 0: no limit.
 	MaxShareStates int
+	// WideMembers returns below how many members of all share groups here a group gives each partition as many
+	// members as possible. It may be nil.
+	WideMembers func(group string) int
 	// CatchUp returns when Topic reflects all metadata that was committed before the call. nil: it
 	// always does.
 	CatchUp  func(context.Context) error

@@ -39,8 +39,8 @@ var shareRecordTypes = []uint16{10000, 10001, 10002}
 type shareGroup struct {
 	*sharegroup.Group
 	partitions map[wire.TopicIDPartition]*sharePartition
-	// These are what Coordinator.members and Coordinator.shareStates have of this group.
-	counted, countedStates int
+	// These are what the counters of the Coordinator have of this group.
+	counted, countedStates, countedPairs int
 
 	// awaited has the subscribed topics as they were last seen, with a zero id if they were missing.
 	awaited map[string]wire.TopicID
@@ -129,10 +129,9 @@ func (g *shareGroup) wake(s *groupShard) {
 
 func (g *shareGroup) stop(s *groupShard, code wire.ErrorCode) {
 	g.Stop()
-	s.c.members.Add(-int64(g.counted))
-	s.c.shareStates.Add(-int64(g.countedStates))
+	g.setCounted(s.c, 0, 0, 0)
 	waiting := g.afterStarts
-	g.counted, g.countedStates, g.afterStarts = 0, 0, nil
+	g.afterStarts = nil
 	for _, f := range waiting {
 		f(code)
 	}
@@ -143,7 +142,7 @@ func (g *shareGroup) load(s *groupShard, r consumer.Record) {
 	if k, ok := r.Key.(*record.SharePartitionKey); ok {
 		g.set(s, wire.TopicIDPartition{Topic: k.TopicID, Partition: k.Partition}, *r.Value.(*record.SharePartitionValue))
 	} else {
-		g.Load(s.shareStep(g.ID()), r)
+		g.Load(s.shareStep(g), r)
 	}
 }
 
@@ -157,19 +156,39 @@ func (g *shareGroup) set(s *groupShard, id wire.TopicIDPartition, v record.Share
 }
 
 // shareStep returns what a share group needs for a step now.
-func (s *groupShard) shareStep(group string) *sharegroup.Step {
-	c, own := &s.c.config().Shares, s.c.opts.GroupSettings(group)
-	return &sharegroup.Step{StepTime: s.now(), Topics: s.c.opts.Topics(), Config: consumer.Config{
+func (s *groupShard) shareStep(g *shareGroup) *sharegroup.Step {
+	c, own := &s.c.config().Shares, s.c.opts.GroupSettings(g.ID())
+	return &sharegroup.Step{MaxPairs: s.maxPairs(g), Step: consumer.Step{StepTime: s.now(), Topics: s.c.opts.Topics(), Config: consumer.Config{
 		SessionTimeout:     groupSetting(own, "share.session.timeout.ms", c.SessionTimeout),
 		AssignmentInterval: groupSetting(own, "share.assignment.interval.ms", c.AssignmentInterval),
 		MaxSize:            c.MaxSize,
-	}}
+	}}}
+}
+
+// maxPairsOfGroup bounds what the fetches and assignments of one ordered queue cost.
+const maxPairsOfGroup = 4096
+
+// maxPairs returns [sharegroup.Step.MaxPairs]. Each pair is a partition in a session of some broker, and brokers
+// admit as many of these as a coordinator admits states. So the groups of a coordinator keep well below that.
+func (s *groupShard) maxPairs(g *shareGroup) int {
+	o := &s.c.opts
+	if o.WideMembers == nil || s.c.shareMembers.Load() >= int64(o.WideMembers(g.ID())) {
+		return 0
+	}
+	ofOthers := int(s.c.sharePairs.Load()) - g.countedPairs
+	return max(min(maxPairsOfGroup, o.MaxShareStates/2-ofOthers), 0)
+}
+
+func (g *shareGroup) setCounted(c *Coordinator, members, states, pairs int) {
+	c.members.Add(int64(members - g.counted))
+	c.shareMembers.Add(int64(members - g.counted))
+	c.shareStates.Add(int64(states - g.countedStates))
+	c.sharePairs.Add(int64(pairs - g.countedPairs))
+	g.counted, g.countedStates, g.countedPairs = members, states, pairs
 }
 
 func (s *groupShard) countShareMembers(g *shareGroup) {
-	s.c.members.Add(int64(g.Size() - g.counted))
-	s.c.shareStates.Add(int64(1 + len(g.partitions) - g.countedStates))
-	g.counted, g.countedStates = g.Size(), 1+len(g.partitions)
+	g.setCounted(s.c, g.Size(), 1+len(g.partitions), g.Pairs())
 }
 
 // writeShares is called after each step of a share group. It writes the changes of its members, and the

@@ -56,7 +56,7 @@ func (c *Coordinator) ShareHeartbeat(caller Caller, m *message.ShareGroupHeartbe
 			refusal.Message = "Share group " + m.GroupID + " not found."
 		}
 		if refusal == nil {
-			refusal = g.Heartbeat(s.shareStep(m.GroupID), &client, m)
+			refusal = g.Heartbeat(s.shareStep(g), &client, m)
 		}
 		release(&client.Memory)
 		if refusal != nil {
@@ -83,7 +83,7 @@ func (c *Coordinator) ShareHeartbeat(caller Caller, m *message.ShareGroupHeartbe
 				refuseWith(refusal)
 				return
 			}
-			a.HeartbeatIntervalMs = int32(s.shareHeartbeatInterval(g, step, &caller).Milliseconds())
+			a.HeartbeatIntervalMs = int32(s.shareHeartbeatInterval(g, &step.Step, &caller).Milliseconds())
 			answer(a)
 		}, refuse)
 	}, refuse)
@@ -93,7 +93,7 @@ func (c *Coordinator) ShareHeartbeat(caller Caller, m *message.ShareGroupHeartbe
 // to. The states may not be committed yet.
 func (s *groupShard) whenStarted(g *shareGroup, f func(*sharegroup.Step), refuse func(wire.ErrorCode)) {
 	if g.afterStarts == nil {
-		step := s.shareStep(g.ID())
+		step := s.shareStep(g)
 		if !g.NoteTopics(step) || !s.startPartitions(g, step) {
 			f(step)
 			return

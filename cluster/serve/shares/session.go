@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/assignor"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -167,4 +168,16 @@ func (s *Service) release(key sessionKey, c *groupSettings, isCutOff bool) map[*
 		})
 	}
 	return tickets
+}
+
+// WideMembers implements the function of that name in [groups.Options].
+//
+// A busy or dead member must not hold up the partitions of an ordered queue, so all members get all of them. But then
+// each member has a session on each broker. The groups of all coordinators may use half of a broker's sessions for that.
+func (s *Service) WideMembers(group string) int {
+	image := s.opts.Image()
+	if !control.GroupSettingsOf(image, group).HasOrderedDefaults {
+		return 0
+	}
+	return s.opts.Settings(image).MaxSessions / 2 / max(len(image.Unfenced()), 1)
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // The members would wait for an hour. So each gets a record only if the one before it has passed the offer on.
@@ -52,4 +54,28 @@ func (s *shareSite) startWide(partitions int32, members int) (all []*member) {
 		all = append(all, m)
 	}
 	return all
+}
+
+func TestAnOrderedQueueGivesAllPartitionsToAllMembers(t *testing.T) {
+	s := newShareSite(t, nil)
+	_, err := s.admin.CreateTopic(s.ctx, 4, 1, nil, "t")
+	s.check(err)
+	assigned := func() string {
+		var sizes []int
+		for _, id := range []string{"a", "b"} {
+			s.join(id)
+		}
+		groups, err := s.admin.DescribeShareGroups(s.ctx, "g")
+		s.check(err)
+		for _, m := range groups["g"].Members {
+			sizes = append(sizes, len(m.Assignment["t"]))
+		}
+		return fmt.Sprint(sizes)
+	}
+	s.node.AwaitMetadata()
+	s.await("[2 2]", assigned)
+	s.setGroup(orderedGroup...)
+	s.await("[4 4]", assigned)
+	s.set(kmsg.ConfigResourceTypeBroker, "", "group.share.max.share.sessions=4")
+	s.await("[2 2]", assigned)
 }

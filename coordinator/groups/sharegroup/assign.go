@@ -46,19 +46,28 @@ func (g *Group) NoteTopics(s *Step) bool {
 
 // updateTargets computes what each member should have, if that is due.
 func (g *Group) updateTargets(s *Step) {
-	if g.hasTargets && (g.Epoch == g.AssignmentEpoch || s.Now < g.assignedAt+s.AssignmentInterval) {
+	isWide := s.MaxPairs > 0
+	if g.hasTargets && (g.Epoch == g.AssignmentEpoch && isWide == g.isWide || s.Now < g.assignedAt+s.AssignmentInterval) {
 		return
 	}
 	var all []*taker
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		all = append(all, &taker{member: g.members[id]})
 	}
-	for _, c := range g.classes(s, all) {
-		c.assign()
+	classes, partitions := g.classes(s, all), 0
+	for _, c := range classes {
+		for _, t := range c.topics {
+			partitions += t.Partitions
+		}
 	}
+	for _, c := range classes {
+		c.assign(s.MaxPairs / partitions)
+	}
+	g.isWide, g.pairs = isWide, 0
 	for _, k := range all {
+		g.pairs += k.load
 		slices.SortFunc(k.next, func(a, b record.ShareMemberValueAssigned) int { return compareIDs(a.TopicID, b.TopicID) })
-		if g.Epoch == g.AssignmentEpoch && !isSame(k.next, k.target) { // the targets were lost with the last coordinator
+		if g.Epoch == g.AssignmentEpoch && !isSame(k.next, k.target) { // the last coordinator had others, or MaxPairs has changed
 			g.RaiseEpoch()
 		}
 		k.target = k.next
@@ -99,7 +108,7 @@ func (g *Group) classes(s *Step, all []*taker) (classes []*class) {
 }
 
 // assign numbers the partitions of all topics in a row, and spreads these numbers.
-func (c *class) assign() {
+func (c *class) assign(wantedSharing int) {
 	for _, k := range c.takers {
 		k.had, k.has = nil, nil
 	}
@@ -114,7 +123,7 @@ func (c *class) assign() {
 		}
 		first += wire.Partition(t.Partitions)
 	}
-	spread(int(first), c.takers)
+	spread(int(first), wantedSharing, c.takers)
 	first = 0
 	for _, t := range c.topics {
 		for _, k := range c.takers {
@@ -138,10 +147,10 @@ type taker struct {
 	load     int              // the partitions that it has of all topics so far
 }
 
-// spread gives each of some partitions to the same number of members: the lowest with which each
-// member has one. Members keep what they had, as far as the result stays even.
-func spread(partitions int, takers []*taker) {
-	sharing := (len(takers) + partitions - 1) / partitions
+// spread gives each of some partitions to the same number of members: the wanted one, but at least so many that each
+// member has a partition. Members keep what they had, as far as the result stays even.
+func spread(partitions, wantedSharing int, takers []*taker) {
+	sharing := max((len(takers)+partitions-1)/partitions, min(wantedSharing, len(takers)))
 	each, extra := partitions*sharing/len(takers), partitions*sharing%len(takers)
 	holders := make([]int, partitions)
 	give := func(k *taker, p wire.Partition) {
@@ -161,7 +170,7 @@ func spread(partitions int, takers []*taker) {
 		for holders[p] < sharing {
 			var best *taker
 			for _, k := range takers {
-				// With more partitions than members none is shared, and otherwise the lists are short.
+				// The lists are long only if no partition is shared.
 				if (best == nil || cmp.Or(len(k.has)-len(best.has), k.load-best.load) < 0) && (sharing == 1 || !slices.Contains(k.has, p)) {
 					best = k
 				}

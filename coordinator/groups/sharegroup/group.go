@@ -16,8 +16,13 @@ import (
 	"github.com/kraftgo/kraftgo/wire/record"
 )
 
-// Step has what a group needs from outside for one step. Its assignors are not used.
-type Step = consumer.Step
+// Step has what a group needs from outside for one step.
+type Step struct {
+	consumer.Step // its assignors are not used
+	// MaxPairs asks that each partition gets as many members as possible, with up to about so many pairs of a member
+	// and a partition. With 0 it gets as few as possible.
+	MaxPairs int
+}
 
 const never = time.Duration(math.MaxInt64)
 
@@ -46,6 +51,8 @@ type Group struct {
 
 	topicsVersion int64 // for which MetadataHash was computed; -1: it is due
 	hasTargets    bool  // false after loading
+	isWide        bool  // the targets were made with Step.MaxPairs
+	pairs         int   // of a member and a partition in the targets
 	assignedAt    time.Duration
 	nextWake      time.Duration
 
@@ -66,6 +73,9 @@ func (g *Group) ID() string { return g.id }
 
 // Size returns the number of members.
 func (g *Group) Size() int { return len(g.members) }
+
+// Pairs returns how many partitions all members had together after the last assignment.
+func (g *Group) Pairs() int { return g.pairs }
 
 // State returns Kafka's name of the group's state.
 func (g *Group) State() string {
@@ -105,7 +115,7 @@ func (g *Group) remove(id string) {
 	delete(g.members, id)
 	g.changedMembers[id] = true
 	if g.RaiseEpoch(); len(g.members) == 0 {
-		g.AssignmentEpoch = g.Epoch
+		g.AssignmentEpoch, g.pairs = g.Epoch, 0
 	}
 }
 

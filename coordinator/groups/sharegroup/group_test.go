@@ -45,7 +45,7 @@ func reload(t *testing.T, s *Step, stored map[string][]byte) *Group {
 func TestAllPartitionsAreServed(t *testing.T) {
 	for seed := range uint64(300) {
 		random, all := rand.New(rand.NewPCG(seed, 0)), topics{"a": 1, "b": 3}
-		s := &Step{Topics: all, Config: consumer.Config{SessionTimeout: time.Second, MaxSize: 100}}
+		s := &Step{Step: consumer.Step{Topics: all, Config: consumer.Config{SessionTimeout: time.Second, MaxSize: 100}}}
 		g, stored := New("g"), map[string][]byte{}
 		epochs, known := map[string]int32{}, map[string][]message.ShareGroupHeartbeatResponseTopicPartitions{}
 		beat := func(id string, epoch int32, names ...string) {
@@ -115,16 +115,40 @@ func TestAllPartitionsAreServed(t *testing.T) {
 
 func TestNewMemberMovesOnlyWhatItGets(t *testing.T) {
 	takers := []*taker{{had: []wire.Partition{0, 2, 4}}, {}, {had: []wire.Partition{1, 3, 5}}}
-	spread(6, takers)
+	spread(6, 0, takers)
 	if got := fmt.Sprint(takers[0].has, takers[1].has, takers[2].has); got != "[0 2] [4 5] [1 3]" {
 		t.Errorf("the members have %s, want [0 2] [4 5] [1 3]", got)
+	}
+}
+
+func TestAWideGroupSharesItsPartitionsWithinItsLimit(t *testing.T) {
+	s, g := &Step{Step: consumer.Step{Topics: topics{"a": 12}, Config: consumer.Config{SessionTimeout: time.Second, MaxSize: 100}}}, New("g")
+	epochs := map[string]int32{}
+	for _, test := range []struct{ members, maxPairs, want int }{{3, 0, 4}, {3, 100, 12}, {16, 100, 6}, {16, 0, 1}, {24, 1, 1}} {
+		s.MaxPairs = test.maxPairs
+		var sizes []int
+		for i := range 2 * test.members { // the second round tells all members
+			id := fmt.Sprint("m", i%test.members)
+			q := &message.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: id, MemberEpoch: epochs[id], SubscribedTopicNames: []string{"a"}}
+			if refusal := g.Heartbeat(s, &consumer.Client{}, q); refusal != nil {
+				t.Fatal(refusal)
+			}
+			g.NoteTopics(s)
+			a, _ := g.Respond(s, q)
+			if epochs[id] = a.MemberEpoch; i >= test.members {
+				sizes = append(sizes, len(a.Assignment.TopicPartitions[0].Partitions))
+			}
+		}
+		if slices.Min(sizes) != test.want || slices.Max(sizes) > test.want+1 || g.Pairs() > max(test.maxPairs, 24) {
+			t.Errorf("%+v: the members have %v partitions, and %d in all", test, sizes, g.Pairs())
+		}
 	}
 }
 
 // Each of several responses in a row is lost while the group changes.
 func TestLostResponsesCostNoPartitionAndNoRejoin(t *testing.T) {
 	all := topics{"a": 1}
-	s, g := &Step{Topics: all, Config: consumer.Config{SessionTimeout: time.Second, MaxSize: 1}}, New("g")
+	s, g := &Step{Step: consumer.Step{Topics: all, Config: consumer.Config{SessionTimeout: time.Second, MaxSize: 1}}}, New("g")
 	beat := func(epoch int32, names ...string) *message.ShareGroupHeartbeatResponse {
 		q := &message.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: "m", MemberEpoch: epoch, SubscribedTopicNames: names}
 		if refusal := g.Heartbeat(s, &consumer.Client{}, q); refusal != nil {
