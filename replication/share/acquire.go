@@ -24,7 +24,7 @@ type Log interface {
 	// false: they cannot be read.
 	Offsets() ([]wire.Offset, bool)
 	// Send adds the batch that was returned last to the response, unless it is there. It returns false if
-	// there is no room for it. With isPart, other members are to get the rest of the batch.
+	// there is no room for it. With isPart, other fetches are to get the rest of the batch.
 	Send(isPart bool) bool
 }
 
@@ -39,6 +39,10 @@ type Request struct {
 
 	End     wire.Offset // of what the fetch may read
 	Waiting []string    // the members whose fetches wait for records of this partition
+
+	// These are for an ordered queue, in which MaxRecords must be within the member's [Budget].
+	IsBusy    bool // the member holds records of some partition
+	HasOthers bool // the response has records of other partitions
 }
 
 // Delivery is a range of the response.
@@ -54,6 +58,10 @@ type Grant struct {
 	member     *member
 	Deliveries []Delivery
 	Records    int64
+	// IsLast says that the response must get no records of further partitions, since suspects go alone.
+	IsLast bool
+	// EndsWithinBatch says that the last batch has later offsets than those of the grant.
+	EndsWithinBatch bool
 }
 
 // deliveryLimit returns the last offset that may be delivered now.
@@ -163,7 +171,7 @@ func (q *Queue) Acquire(c *Config, r Request, log Log) Grant {
 		}
 	}
 	if len(a.edits) == 0 {
-		return Grant{}
+		return a.grant
 	}
 	if last := a.edits[len(a.edits)-1].last; last >= q.end {
 		q.spans, q.end = append(q.spans, span{Range: Range{First: q.end, Last: last}}), last+1
@@ -208,10 +216,13 @@ func (a *acquisition) takeCandidate(c *Config, s *span) bool {
 		return a.take(s.Range)
 	case a.grant.Records > 0:
 		return false
+	case a.HasOthers: // the next response begins with this partition
+		a.grant.IsLast = true
+		return false
 	}
 	a.most = min(most, suspects)
 	isWhole := a.take(s.Range)
-	a.most = most
+	a.most, a.grant.IsLast = most, c.IsOrdered && a.grant.Records > 0
 	return isWhole && a.grant.Records == 0
 }
 
@@ -240,10 +251,10 @@ func (a *acquisition) take(r Range) bool {
 			a.edits = append(a.edits, edit{from, last, Gap})
 		} else {
 			last = min(last, from+wire.Offset(a.most-a.grant.Records)-1)
-			if !a.log.Send(a.isShare && (from > b.First || last < b.Last)) {
+			if !a.log.Send((a.isShare || a.IsExact) && (from > b.First || last < b.Last)) {
 				return false
 			}
-			a.sentTo = b.Last
+			a.sentTo, a.grant.EndsWithinBatch = b.Last, last < b.Last
 			a.add(Delivery{from, last, nextCount(r.Deliveries)})
 		}
 		from = last + 1

@@ -13,7 +13,8 @@
 // A record of a group without a dead letter topic is finished at once instead of dead.
 //
 // While several members want work, each gets a fair share (members.go). An ordered queue delivers only the first
-// unfinished record of each key. It learns the keys from scans of the log, and stores nothing of them (order.go).
+// unfinished record of each key. It learns the keys from scans of the log, and stores nothing of them (order.go). Its
+// members get little work at a time (budget.go).
 //
 // # What if
 //

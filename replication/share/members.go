@@ -10,9 +10,6 @@ import (
 const (
 	// quickWork is too little work to split. Another request would cost about as much.
 	quickWork = 5
-	// orderedWork is how much work a member of an ordered group gets at a time. Its keys wait for all of it, and so
-	// does a planned leader change.
-	orderedWork = 100
 	// minAbsence is the least time without a request after which a member that holds records counts as absent.
 	minAbsence = 1000
 	// minPatience keeps a member that holds records from fetching in a busy loop.
@@ -30,25 +27,15 @@ type member struct {
 // pace says how fast a member works, from the times of its acknowledgements.
 type pace struct {
 	records, time float64 // sums, in which each acknowledgement counts twice as much as the one before
-	timeOfOne     int64   // that it last took for a single record
 }
 
 func (p *pace) note(records, time int64) {
 	time++ // the clock rounds down
 	p.records, p.time = p.records/2+float64(records), p.time/2+float64(time)
-	if records == 1 {
-		p.timeOfOne = time
-	}
 }
 
 // recordsIn returns how many records the member finishes in a time; 0 if that is not known.
 func (p *pace) recordsIn(time int64) int64 { return int64(p.records * float64(time) / max(p.time, 1)) }
-
-// allowance returns how many records a member of an ordered group may get at a time. A member that is far away, or
-// that writes each poll in one bulk, takes long even for one record. With twice that time its grants can grow.
-func (p *pace) allowance(c *Config) int64 {
-	return p.recordsIn(min(max(orderedWork, 2*p.timeOfOne), c.LockDuration/4))
-}
 
 // unlimited is the fair share of a member that need not share.
 const unlimited = math.MaxInt64
@@ -69,8 +56,11 @@ func (q *Queue) fairShare(c *Config, r *Request) int64 {
 	work := min(inFlight+q.CountReady(c, r.End, c.MaxLocks), c.MaxLocks) - others.heldByAbsent
 	members := 1 + others.busy + others.idle
 	more := max((work+members-1)/members, self.recordsIn(quickWork)) - self.held
-	if allowance := self.allowance(c); q.order != nil {
-		more = min(more, r.MaxRecords, allowance, 2*allowance-self.held) // a client may fetch one grant ahead
+	if q.order != nil {
+		if r.IsBusy && others.idle > 0 { // keys would wait for the member's other work
+			return 0
+		}
+		more = min(more, r.MaxRecords)
 	}
 	if self.held == 0 || others.idle == 0 { // otherwise the record would wait, although no one else asks for it
 		return max(more, 1)

@@ -96,15 +96,16 @@ func TestOrderedModel(t *testing.T) {
 // keyedQueue is an ordered queue of records in batches of ten.
 type keyedQueue struct {
 	*Queue
-	config *Config
-	now    wire.Timestamp
-	end    wire.Offset
-	keyOf  func(wire.Offset) uint64
+	config  *Config
+	now     wire.Timestamp
+	end     wire.Offset
+	keyOf   func(wire.Offset) uint64
+	budgets map[string]*Budget
 }
 
 func newKeyedQueue(records wire.Offset, keyOf func(wire.Offset) uint64) *keyedQueue {
 	c := &Config{LockDuration: 30_000, MaxDeliveries: 5, MaxLocks: 2000, MaxRanges: 5000, IsOrdered: true, LookAhead: LookAhead{Records: 10_000, Bytes: 1 << 20, Ranges: 100}}
-	return &keyedQueue{Queue: New(1, c, Progress{}), config: c, now: 1, end: records, keyOf: keyOf}
+	return &keyedQueue{Queue: New(1, c, Progress{}), config: c, now: 1, end: records, keyOf: keyOf, budgets: map[string]*Budget{}}
 }
 
 func (q *keyedQueue) fetch(member string, waiting ...string) Grant {
@@ -116,8 +117,16 @@ func (q *keyedQueue) fetch(member string, waiting ...string) Grant {
 		}
 		q.AddKeys(s, records, min(s.First+1000, q.end))
 	}
-	g := q.Acquire(q.config, Request{Member: member, MaxRecords: 500, End: q.end, Waiting: waiting}, &testLog{batches: batchesOf(int(q.end)/10, 10), room: math.MaxInt})
+	if q.budgets[member] == nil {
+		q.budgets[member] = new(Budget)
+	}
+	b, r := q.budgets[member], Request{Member: member, MaxRecords: 500, End: q.end, Waiting: waiting}
+	if b.NoteHeld(q.now, q.Held(member)); q.config.IsOrdered {
+		r.MaxRecords, r.IsBusy = min(r.MaxRecords, b.Records(q.config)), b.IsBusy()
+	}
+	g := q.Acquire(q.config, r, &testLog{batches: batchesOf(int(q.end)/10, 10), room: math.MaxInt})
 	q.Confirm(q.now, q.config, g)
+	b.NoteHeld(q.now, q.Held(member))
 	return g
 }
 
@@ -131,6 +140,7 @@ func (q *keyedQueue) work(t *testing.T, member string, g Grant, time int64) {
 	if refusal := q.Acknowledge(q.now, q.config, member, list); refusal.Code != wire.ErrNone {
 		t.Fatal(refusal)
 	}
+	q.budgets[member].NoteAnswers(q.now, g.Records)
 }
 
 func TestABlockedKeyStopsOthersOnlyAtTheLimits(t *testing.T) {
@@ -193,6 +203,27 @@ func TestOrderedGrantsFollowAMembersPace(t *testing.T) {
 		if fmt.Sprint(sizes) != test.want {
 			t.Errorf("%s: the grants have %v records, want %s", name, sizes, test.want)
 		}
+	}
+}
+
+func TestOneLongJobDoesNotEnlargeLaterGrants(t *testing.T) {
+	q := newKeyedQueue(100_000, func(at wire.Offset) uint64 { return uint64(at) })
+	g := q.fetch("m")
+	q.work(t, "m", g, 2000)
+	for range 20 {
+		g = q.fetch("m")
+		q.work(t, "m", g, 10*g.Records)
+	}
+	if g.Records != 9 {
+		t.Errorf("a grant has %d records of 10 ms, want 9", g.Records)
+	}
+}
+
+func TestABusyMemberLeavesRecordsToAnIdleOne(t *testing.T) {
+	q := newKeyedQueue(100, func(at wire.Offset) uint64 { return uint64(at) })
+	q.fetch("busy")
+	if beside, alone := q.fetch("busy", "idle"), q.fetch("busy"); beside.Records != 0 || alone.Records != 1 {
+		t.Errorf("a busy member gets %d records beside an idle one, and %d alone; want 0 and 1", beside.Records, alone.Records)
 	}
 }
 

@@ -12,7 +12,8 @@
 // records of a batch. The locks begin when the state is committed. Dead letters are written after the response.
 //
 // For an ordered queue the leader also reads the keys (lookahead.go), and a planned leader change waits for its
-// members (drain.go). Members that share a batch get only their own records of it (excerpts.go).
+// members (drain.go). A member has one budget for all its partitions (budget.go), which take turns (turns.go). Fetches
+// that share a batch get only their own records of it (excerpts.go).
 //
 // New records wake one waiting fetch after the other (waiting.go). In a large session, fetches skip the queues that
 // have delivered all records (parking.go). If no member waits here, some are called from other brokers (summons.go).

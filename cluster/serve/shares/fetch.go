@@ -107,7 +107,7 @@ func (e *exchange) checkStates(targets []target, added map[wire.TopicIDPartition
 	}
 }
 
-// acquire makes one pass over the partitions. Each request of a session begins with another one.
+// acquire makes one pass over the partitions.
 func (e *exchange) acquire(targets []target, isLate bool) (a attempt) {
 	refused, checked, checkedCode := 0, wire.TopicID{}, wire.ErrUnknownTopicID
 	for i := range targets {
@@ -129,10 +129,15 @@ func (e *exchange) acquire(targets []target, isLate bool) (a attempt) {
 	if e.MinBytes > 1 && !e.settings.IsOrdered && !isLate && !a.hasError && e.bytesToDeliver(targets) < int64(min(e.MinBytes, e.MaxBytes)) {
 		return a
 	}
-	for k := 0; k < len(targets) && (!a.hasRecords || request.MaxRecords > 0 && bytesLeft > 0); k++ {
-		if t := &targets[(k+int(e.Epoch))%len(targets)]; t.queue != nil {
-			bytesLeft = e.acquireFrom(t, request, bytesLeft, &a)
-			request.MaxRecords -= t.grant.Records
+	if e.settings.IsOrdered {
+		request = e.limitByBudget(request)
+	}
+	for _, t := range e.inTurn(targets) {
+		request.HasOthers = a.hasRecords && e.settings.IsOrdered
+		bytesLeft = e.acquireFrom(t, request, bytesLeft, &a)
+		request.MaxRecords -= t.grant.Records
+		if t.grant.IsLast || a.hasRecords && (request.MaxRecords <= 0 || bytesLeft <= 0) {
+			break
 		}
 	}
 	return a
@@ -156,7 +161,12 @@ func (e *exchange) acquireFrom(t *target, request share.Request, bytesLeft int, 
 			t.Records, bytesLeft, a.hasMore = r.finish(), r.bytesLeft, a.hasMore || r.hasMore
 			t.pending, unreadable = cmp.Or(r.pending, t.pending), cmp.Or(r.unreadable(), unreadable)
 		}
-		t.isHolder = q.machine.Held(e.Member) > 0
+		if t.isHolder = q.machine.Held(e.Member) > 0; t.isHolder && c.IsOrdered {
+			e.noteHolding(q)
+		}
+		if t.grant.Records > 0 {
+			q.noteGrant(&t.grant)
+		}
 		patience := time.Duration(q.machine.Patience(e.Member, request.End)) * time.Millisecond
 		if t.isImpatient = patience > 0; t.isImpatient {
 			a.patience = min(patience, cmp.Or(a.patience, patience))
@@ -253,6 +263,9 @@ func (e *exchange) confirm(targets []target) (hasRecords bool) {
 		for k := range t.Records {
 			t.partition.Traffic().BytesOut.Add(int64(t.Records[k].Len()))
 		}
+	}
+	if e.settings.IsOrdered {
+		e.countHeld() // the member's work begins now
 	}
 	return hasRecords
 }

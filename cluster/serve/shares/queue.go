@@ -18,8 +18,9 @@ import (
 type group struct {
 	id        string
 	queues    map[wire.TopicIDPartition]*queue
-	unstored  []*queue // for the next call
-	isStoring bool     // a goroutine makes the calls
+	unstored  []*queue      // for the next call
+	isStoring bool          // a goroutine makes the calls
+	lastTurn  time.Duration // the highest serving.since of its queues
 	called    wire.BrokerID
 	endCall   context.CancelFunc // of the running call; nil: there is none
 }
@@ -62,6 +63,7 @@ type queue struct {
 	patientHolders       map[*exchange]struct{} // those of them that hold records, and wait for their full time
 	watch                *replica.FetchWait     // see watchLog
 	watched              *replica.Partition
+	serving              serving
 	parkedIn             map[*parking]struct{}
 	timer                *time.Timer
 	timerAt              wire.Timestamp

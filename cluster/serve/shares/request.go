@@ -71,6 +71,7 @@ type exchange struct {
 	wake         chan struct{} // of its last wait; guarded by Service.mu
 	offers       []*queue      // that have woken it, and no other fetch
 	isSummoned   bool          // guarded by Service.mu
+	answered     int64         // the records whose deliveries the request has ended
 	excerptBytes int
 	conditions   Conditions // when targets was last completed
 	wakeups      int64      // of the session's parking at that time
@@ -97,6 +98,7 @@ type target struct {
 	isImpatient   bool            // see [share.Queue.Patience]
 	isHolder      bool            // the member holds records of the queue
 
+	rank   time.Duration // see inTurn
 	waiter *list.Element // in the queue's waiters, while the fetch waits
 }
 
@@ -137,6 +139,7 @@ func (s *Service) Serve(r *Request) Response {
 			e.acknowledge(&unfetched[len(unfetched)-1], p.Acknowledgements)
 		}
 	}
+	e.noteAnswers()
 	var released map[*queue]int64
 	if r.Epoch == CloseEpoch {
 		released = s.release(session.sessionKey, e.settings, false)
@@ -205,8 +208,10 @@ func (e *exchange) acknowledge(t *target, list []share.Acknowledgement) {
 		return
 	}
 	t.acknowledgedTicket, _ = q.step(e.settings, func(now wire.Timestamp) {
+		before := q.machine.Held(e.Member)
 		if t.Acknowledged = q.machine.Acknowledge(now, &e.settings.Config, e.Member, list); t.Acknowledged.Code == wire.ErrNone {
 			t.acknowledged = q
+			e.answered += before - q.machine.Held(e.Member)
 		}
 		if e.IsRenewal && t.acknowledged != nil { // only the coordinator can tell that no other leader has the records
 			e.s.mu.Lock()

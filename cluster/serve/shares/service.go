@@ -59,6 +59,7 @@ type Service struct {
 	opts            Options
 	ctx             context.Context // ends with Close
 	cancel          context.CancelFunc
+	started         time.Time
 	running         sync.WaitGroup
 	metadataChanged chan struct{}
 	// building has a token for each queue that builds dead letters, which may decompress a large batch.
@@ -79,7 +80,7 @@ type Service struct {
 
 // New returns a running service.
 func New(o Options) *Service {
-	s := &Service{opts: o, groups: map[string]*group{}, sessions: map[sessionKey]*session{}, metadataChanged: make(chan struct{}, 1), building: make(chan struct{}, 2)}
+	s := &Service{opts: o, started: time.Now(), groups: map[string]*group{}, sessions: map[sessionKey]*session{}, metadataChanged: make(chan struct{}, 1), building: make(chan struct{}, 2)}
 	s.waiting, s.serial = map[string]map[*exchange]struct{}{}, map[string]*serialMembers{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.running.Go(func() {

@@ -26,6 +26,7 @@ type session struct {
 	epoch      int32                   // of the next request
 	partitions []wire.TopicIDPartition // sorted; replaced, and never changed
 	parking    parking
+	budget     *budget
 	stopWatch  func() bool // of its connection
 	// endFetch ends the wait of the latest fetch. Each takes memory for all partitions, so only one may wait.
 	endFetch context.CancelFunc
@@ -68,10 +69,11 @@ func (s *Service) openSession(r *Request, endFetch context.CancelFunc) (_ *sessi
 	s.sessionPartitions += growth
 	present := old
 	if r.Epoch == OpenEpoch {
-		present = &session{sessionKey: key, isSerial: r.IsSerial, endFetch: func() {}}
+		present = &session{sessionKey: key, isSerial: r.IsSerial, budget: &budget{holding: map[*queue]struct{}{}}, endFetch: func() {}}
 		s.countSerialLocked(present, 1)
 		if old != nil { // the member keeps its locks
 			s.endLocked(old)
+			present.budget = old.budget
 		}
 		present.stopWatch = context.AfterFunc(r.Connection, func() { s.spawn(func() { s.connectionClosed(present) }) })
 		s.sessions[key] = present

@@ -34,12 +34,13 @@ func (e *exchange) setWaiting(isWaiting bool) {
 	}
 }
 
-// waitingFor returns the members of a group that wait for the records of a partition.
+// waitingFor returns the members of a group that wait for the records of a partition. In an ordered group, it
+// leaves out those that fetch ahead while they work on other records.
 func (s *Service) waitingFor(group string, id wire.TopicIDPartition) (members []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for e := range s.waiting[group] {
-		if _, has := slices.BinarySearchFunc(e.partitions, id, assignor.Compare); has {
+		if _, has := slices.BinarySearchFunc(e.partitions, id, assignor.Compare); has && !e.session.budget.IsBusy() {
 			members = append(members, e.Member)
 		}
 	}
