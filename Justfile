@@ -310,7 +310,7 @@ bench-growth *ARGS: build
 bench-shares *ARGS: build
     go run ./cmd/bench shares -kraftgo bin/kraftgo {{ARGS}}
 
-# ordered queues and bursts: the rate of many members in one partition, beside a consumer group (needs Java, Maven and Python)
+# ordered queues and bursts: the rates of members in one and in 12 partitions, and the waits of keys in a deployment (needs Java, Maven and Python)
 [group('benchmarks')]
 bench-workers *ARGS: build
     go run ./cmd/bench workers -kraftgo bin/kraftgo {{ARGS}}

@@ -103,6 +103,10 @@ func startKraftgoCluster(binary, dir string, count int, args ...string) (*broker
 	if err != nil {
 		return nil, err
 	}
+	return brokerOf(nodes), nil
+}
+
+func brokerOf(nodes []*node) *broker {
 	b := &broker{name: "kraftgo", stop: func() error { return stopNodes(nodes) }}
 	var addresses []string
 	for _, n := range nodes {
@@ -110,7 +114,7 @@ func startKraftgoCluster(binary, dir string, count int, args ...string) (*broker
 		addresses = append(addresses, n.client)
 	}
 	b.addr = strings.Join(addresses, ",")
-	return b, nil
+	return b
 }
 
 // startEncryptedKraftgo starts a node of kraftgo whose clients use TLS. The name of its data

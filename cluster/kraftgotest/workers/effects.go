@@ -14,16 +14,21 @@ import (
 
 // Effect is the work on one delivery.
 type Effect struct {
-	Key        string
-	Offset     int64
+	Record
 	Begin, End time.Time
 }
 
-// Effects has what the programs of one group have done in one partition. Any goroutine may use it.
+// Record names a record. Each key is in one partition.
+type Record struct {
+	Key    string
+	Offset int64
+}
+
+// Effects has what the programs of one group have done in one topic. Any goroutine may use it.
 type Effects struct {
 	mu     sync.Mutex
 	list   []Effect
-	isDone map[int64]bool // by offset
+	isDone map[Record]bool
 }
 
 // Follow adds the lines of a program, until they end.
@@ -41,7 +46,7 @@ func (e *Effects) Follow(out io.Reader) {
 			}
 		}
 		if len(numbers) == 3 {
-			e.add(Effect{key, numbers[0], time.UnixMicro(numbers[1]), time.UnixMicro(numbers[2])})
+			e.add(Effect{Record{key, numbers[0]}, time.UnixMicro(numbers[1]), time.UnixMicro(numbers[2])})
 		}
 	}
 }
@@ -50,9 +55,9 @@ func (e *Effects) add(effect Effect) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.isDone == nil {
-		e.isDone = map[int64]bool{}
+		e.isDone = map[Record]bool{}
 	}
-	e.list, e.isDone[effect.Offset] = append(e.list, effect), true
+	e.list, e.isDone[effect.Record] = append(e.list, effect), true
 }
 
 // Records returns the number of records that have an effect.
@@ -67,6 +72,21 @@ func (e *Effects) Sorted() []Effect {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return slices.SortedFunc(slices.Values(e.list), func(a, b Effect) int { return cmp.Or(a.Begin.Compare(b.Begin), cmp.Compare(a.Offset, b.Offset)) })
+}
+
+// Waits returns, in ascending order, how long each of some records has waited for its first effect, from its writing
+// or from the end of the work on the record before it with its key, whichever is later.
+func (e *Effects) Waits(writtenAt map[Record]time.Time) (waits []time.Duration) {
+	last := map[string]Effect{}
+	for _, next := range e.Sorted() {
+		before, hasBefore := last[next.Key]
+		last[next.Key] = next
+		if since, ok := writtenAt[next.Record]; ok && (!hasBefore || before.Offset < next.Offset) {
+			waits = append(waits, max(min(next.Begin.Sub(since), next.Begin.Sub(before.End)), 0))
+		}
+	}
+	slices.Sort(waits)
+	return waits
 }
 
 // CheckOrder returns an error if the work on a record has begun before that on another with its key had ended, or

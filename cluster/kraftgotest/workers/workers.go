@@ -2,7 +2,8 @@
 // Workers.java and workers.py in cluster/tests/e2e/clients are the same program for the other libraries.
 //
 // A program has the arguments of [Options.Args]. For each record it prints the key, the offset, and when the work
-// began and ended, in microseconds since 1970. It does so before it acknowledges the record.
+// began and ended, in microseconds since 1970. It does so before it acknowledges the record. On SIGTERM it finishes
+// its polls and closes its members.
 package workers
 
 import (
@@ -22,6 +23,12 @@ const (
 	Share    = "share"
 	Failing  = "failing"  // like Share, but the records with this word as their key are released
 	Consumer = "consumer" // a consumer group
+)
+
+// The record with the key LongKey takes LongWork.
+const (
+	LongKey  = "long"
+	LongWork = 20 * time.Second
 )
 
 // Options say what a program does.
@@ -45,6 +52,9 @@ func RunFranz(ctx context.Context, o Options, out io.Writer, client ...kgo.Opt) 
 	var mu sync.Mutex // guards lines
 	lines := bufio.NewWriter(out)
 	process := func(r *kgo.Record, work time.Duration) {
+		if string(r.Key) == LongKey {
+			work = LongWork
+		}
 		begin := time.Now()
 		time.Sleep(work)
 		mu.Lock()
@@ -68,6 +78,7 @@ func RunFranz(ctx context.Context, o Options, out io.Writer, client ...kgo.Opt) 
 						r.Ack(kgo.AckRelease)
 					} else {
 						process(r, time.Duration(work)*time.Millisecond)
+						r.Ack(kgo.AckAccept) // a close would release it
 					}
 				}
 				mu.Lock()

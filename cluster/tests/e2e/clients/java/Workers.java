@@ -15,6 +15,8 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 public final class Workers {
     private Workers() {}
 
+    static volatile boolean isRunning = true;
+
     public static void main(String[] args) {
         for (int i = 0; i < Integer.parseInt(args[4]); i++) {
             long work = Long.parseLong(args[i == 0 ? 6 : 5]);
@@ -24,6 +26,16 @@ public final class Workers {
                 Runtime.getRuntime().halt(1);
             });
             member.start();
+            Runtime.getRuntime().addShutdownHook(new Thread(() -> stop(member)));
+        }
+    }
+
+    static void stop(Thread member) {
+        isRunning = false;
+        try {
+            member.join();
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
         }
     }
 
@@ -34,10 +46,12 @@ public final class Workers {
             settings.put("auto.offset.reset", "earliest");
             var consumer = new KafkaConsumer<>(settings, text, text);
             consumer.subscribe(List.of(args[1]));
-            while (true) {
+            while (isRunning) {
                 consumer.poll(Duration.ofSeconds(1)).forEach(r -> process(r, work));
                 flush();
             }
+            consumer.close();
+            return;
         }
         boolean isExplicit = args[3].equals("failing");
         if (isExplicit) {
@@ -45,7 +59,7 @@ public final class Workers {
         }
         var consumer = new KafkaShareConsumer<>(settings, text, text);
         consumer.subscribe(List.of(args[1]));
-        while (true) {
+        while (isRunning) {
             try {
                 for (var r : consumer.poll(Duration.ofSeconds(1))) {
                     boolean fails = isExplicit && "failing".equals(r.key());
@@ -61,6 +75,8 @@ public final class Workers {
             }
             flush();
         }
+        consumer.commitSync(); // a close would release the last poll
+        consumer.close();
     }
 
     static final StringBuilder lines = new StringBuilder();
@@ -69,7 +85,7 @@ public final class Workers {
         long begin = now();
         try {
             if (work > 0) {
-                Thread.sleep(work);
+                Thread.sleep("long".equals(r.key()) ? 20_000 : work);
             }
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
