@@ -1,14 +1,20 @@
 package api
 
 import (
+	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
+	"github.com/kraftgo/kraftgo/cluster/serve/shares"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -21,6 +27,7 @@ var createPartitionsHandler = handle(message.KeyCreatePartitions, func(b *Broker
 	}
 	// From version 3 on, clients know THROTTLING_QUOTA_EXCEEDED.
 	quota := b.partitionQuota(r, 3)
+	ofQueues := b.refuseForOrderedQueues(r, m)
 	decide := func(image *metadata.Image) []metadata.Record {
 		var all []metadata.Record
 		defaults := quota.withQuotaCheck(b.topicDefaults(image)) // MaxPartitions limits the new partitions of all topics together
@@ -48,7 +55,7 @@ var createPartitionsHandler = handle(message.KeyCreatePartitions, func(b *Broker
 				q.Assignment = append(q.Assignment, a.BrokerIDs)
 			}
 			records, refusal := control.CreatePartitions(image, defaults, q)
-			if refusal != nil {
+			if refusal = cmp.Or(refusal, ofQueues[t.Name]); refusal != nil {
 				out.ErrorCode, out.ErrorMessage = refusal.Code, textOrNil(refusal.Message)
 				continue
 			}
@@ -75,3 +82,34 @@ var createPartitionsHandler = handle(message.KeyCreatePartitions, func(b *Broker
 		return out
 	})
 })
+
+// refuseForOrderedQueues returns the refusals of the topics in which an ordered queue has unfinished records. More
+// partitions move keys, whose new records would overtake these.
+func (b *Broker) refuseForOrderedQueues(r *listen.Request, m *message.CreatePartitionsRequest) map[string]*control.Refusal {
+	image := b.Controller.Image()
+	var growing []wire.TopicID
+	for _, asked := range m.Topics {
+		if t := image.Topic(asked.Name); t != nil && int(asked.Count) > len(t.Partitions) && b.mayQuietly(r, auth.Alter, auth.Topic, t.Name) {
+			growing = append(growing, t.ID)
+		}
+	}
+	r.BeginWait()
+	ctx, cancel := b.waitContext(r, boundedTimeout(m.TimeoutMs))
+	defer cancel()
+	refusals := map[string]*control.Refusal{}
+	for id, u := range b.Shares.UnfinishedInOrder(ctx, growing) {
+		queue := "an ordered queue"
+		if b.mayQuietly(r, auth.Describe, auth.Group, u.Group) {
+			queue = "the ordered queue " + escape.Name(u.Group)
+		}
+		refusal := &control.Refusal{Code: wire.ErrInvalidPartitions, Message: fmt.Sprintf("More partitions would move keys, and their new records would overtake "+
+			"%s that %s has not finished. Pause the producers until the group has no lag. Or give its order up: delete the group, or set its %s to none.",
+			plural.Count(u.Records, "record"), queue, config.ShareOrdering)}
+		if u.Records == shares.UnknownLag {
+			refusal = &control.Refusal{Code: wire.ErrRequestTimedOut, Message: fmt.Sprintf("It is not known whether %s has unfinished records in the topic, "+
+				"which the keys of new partitions would overtake. Try again when its coordinator and all partitions have a leader.", queue)}
+		}
+		refusals[image.TopicByID(id).Name] = refusal
+	}
+	return refusals
+}

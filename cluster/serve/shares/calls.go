@@ -24,6 +24,7 @@ type call struct {
 	Resume  []wire.TopicIDPartition `json:"Resume,omitempty"`
 	Letters *letters                `json:"Letters,omitempty"`
 	Summon  int64                   `json:"Summon,omitempty"` // a number of serial members
+	Lags    []wire.TopicID          `json:"Lags,omitempty"`
 }
 
 type answer struct {
@@ -32,6 +33,7 @@ type answer struct {
 	Positions        []position          `json:"Positions,omitempty"`
 	Refusal          share.Refusal       `json:"Refusal,omitzero"`           // of Letters
 	HasSerialMembers bool                `json:"HasSerialMembers,omitempty"` // for Summon
+	Lags             []int64             `json:"Lags,omitempty"`
 
 	openedBytes int
 }
@@ -120,6 +122,8 @@ func (s *Service) serve(ctx context.Context, c *call) (*answer, error) {
 		s.store(string(c.Group))
 	case c.Letters != nil:
 		a.Refusal = s.appendLetters(ctx, c.Group, c.Letters)
+	case c.Lags != nil:
+		a.Lags = s.lagsHere(ctx, string(c.Group), c.Lags)
 	case c.Summon > 0:
 		a.HasSerialMembers = s.followSummons(string(c.Group), c.Summon)
 	default:

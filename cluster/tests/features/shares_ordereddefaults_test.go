@@ -2,6 +2,7 @@ package features
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -122,4 +123,32 @@ func (s *shareSite) writeAborted(key string) {
 		ends, _ := s.admin.ListCommittedOffsets(s.ctx, "t")
 		return fmt.Sprint("ends at ", ends["t"][0].Offset)
 	})
+}
+
+func TestNoPartitionsAreAddedWhileAnOrderedQueueHasUnfinishedRecords(t *testing.T) {
+	s, _, _ := newSiteWithTopicElsewhere(t, 1)
+	s.create("other")
+	grow := func(topic string, partitions int) string {
+		answers, err := s.admin.UpdatePartitions(s.ctx, partitions, topic)
+		s.check(err)
+		return fmt.Sprint(answers[topic].Err, " ", answers[topic].ErrMessage)
+	}
+	m := s.join("m")
+	s.writeKeys("a")
+	if got := grow("t", 2); got != "<nil> " {
+		t.Errorf("with an unordered group: got %s, want success", got)
+	}
+	s.setGroup(orderedGroup...)
+	const want = "overtake 1 record that the ordered queue g has not finished"
+	if got := grow("t", 3); !strings.Contains(got, want) {
+		t.Errorf("with a waiting record: got %s, want %q", got, want)
+	}
+	m.want("[0:a:1]")
+	if got, other := grow("t", 3), grow("other", 3); !strings.Contains(got, want) || other != "<nil> " {
+		t.Errorf("with a record in flight: got %s, and for another topic %s; want %q, and success", got, other, want)
+	}
+	m.answer(0, accept)
+	if got := grow("t", 3); got != "<nil> " {
+		t.Errorf("without lag: got %s, want success", got)
+	}
 }
