@@ -268,6 +268,9 @@ const LevelOfAdoptedDefaults int16 = 8
 // records it has taken back without a failure.
 const LevelOfOrderedDefaults int16 = 8
 
+// LevelOfShareLosses is the lowest level at which the state of a share group says when it has last lost a record.
+const LevelOfShareLosses int16 = 8
+
 // LevelOfSummons is the lowest level at which a broker asks the others for the waiting members of a share group.
 const LevelOfSummons int16 = 8
 

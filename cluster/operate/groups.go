@@ -226,6 +226,8 @@ type GroupPartition struct {
 	// WithheldBy is the principal that last changed the share group's settings for dead letters, if
 	// the letters lack their content because it may not read this topic.
 	WithheldBy string `json:"withheldBy,omitempty"`
+
+	hasRecentLoss bool
 }
 
 // DescribeGroups describes groups, in the order of names. It is an error if one does not exist.

@@ -20,8 +20,8 @@ import (
 // addShareProblems adds the problems that coordinators report for their share groups. Without share
 // groups, it sends one request to each broker.
 func (c *Client) addShareProblems(ctx context.Context, h *Health, s *Survey, unchecked *gaps) {
-	var mu sync.Mutex // guards problems
-	var problems []Problem
+	var mu sync.Mutex // guards problems and notes
+	var problems, notes []Problem
 	unchecked.askEach(ctx, s, subjectShares, func(ctx context.Context, b *Broker) error {
 		response, err := c.listShareGroups(ctx, b.ID)
 		if err != nil {
@@ -39,15 +39,17 @@ func (c *Client) addShareProblems(ctx context.Context, h *Health, s *Survey, unc
 				if !errors.Is(o.err, kerr.GroupIDNotFound) { // it was deleted meanwhile
 					err = cmp.Or(err, o.err)
 				}
+				g := GroupDescription{Group: name, Offsets: o.partitions}
 				mu.Lock()
-				problems = append(problems, GroupDescription{Group: name, Offsets: o.partitions}.Problems()...)
+				problems, notes = append(problems, g.Problems()...), append(notes, g.lossNotes()...)
 				mu.Unlock()
 			}
 		}
 		return err
 	})
 	sortByText(problems)
-	h.Problems = append(h.Problems, problems...)
+	sortByText(notes)
+	h.Problems, h.Notes = append(h.Problems, problems...), append(h.Notes, notes...)
 }
 
 // listShareGroups asks one broker. It waits a moment for coordinators that load after an election,
@@ -84,6 +86,26 @@ func (g GroupDescription) Problems() []Problem {
 		})
 	}
 	return append(out, g.withheldContent()...)
+}
+
+// lossNotes returns a notice if the group has lately ended records unprocessed. It is no problem, since
+// nothing that an operator does would end it.
+func (g GroupDescription) lossNotes() []Problem {
+	var partitions []TopicPartition
+	for _, p := range g.Offsets {
+		if p.hasRecentLoss {
+			partitions = append(partitions, TopicPartition{p.Topic, p.Partition})
+		}
+	}
+	if partitions == nil {
+		return nil
+	}
+	return []Problem{{
+		Kind: ShareRecordsDropped, Severity: Note, Broker: NoBroker, Group: g.Group, Partitions: partitions,
+		Text: fmt.Sprintf("share group %s has dropped records of %s", escape.Name(g.Group), formatPartitions(partitions)),
+		Why:  "they have died without a dead letter topic, or were deleted before a member had accepted them",
+		Next: fmt.Sprintf("'kraftgo group describe %s' counts them as dead and lost. Give the group a dead letter topic, or the topic a longer retention", escape.Argument(g.Group)),
+	}}
 }
 
 // withheldContent returns a problem for each topic whose content is withheld from the group's dead letters.

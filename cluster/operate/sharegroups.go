@@ -53,7 +53,7 @@ func (p *GroupPartition) readShareDetails(tags *kmsg.Tags, now time.Time) {
 	if d.IsOrdered {
 		p.Share.Blocked = &d.Blocked
 	}
-	p.Problem, p.WithheldBy = d.Problem, d.WithheldBy
+	p.Problem, p.WithheldBy, p.hasRecentLoss = d.Problem, d.WithheldBy, d.HasRecentLoss
 	p.setBehind(d.Oldest, now)
 }
 

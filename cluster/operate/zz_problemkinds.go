@@ -53,6 +53,7 @@ const (
 	ConnectionsAtLimit        ProblemKind = "connections-at-limit"
 	FilesUsedUp               ProblemKind = "files-used-up"
 	ClientsWait               ProblemKind = "clients-wait"
+	ShareRecordsDropped       ProblemKind = "share-records-dropped"
 	ShareGroupBlocked         ProblemKind = "share-group-blocked"
 	ShareContentWithheld      ProblemKind = "share-content-withheld"
 	CertificateExpiring       ProblemKind = "certificate-expiring"

@@ -62,19 +62,21 @@ type offsetModel struct {
 // model runs a queue beside a plain list of offsets.
 type model struct {
 	*testing.T
-	seed    uint64
-	random  *rand.Rand
-	config  Config
-	queue   *Queue
-	now     wire.Timestamp
-	start   wire.Offset // of the log
-	batches []Batch
-	offsets []offsetModel
-	grants  []Grant // not confirmed yet
-	dead    int64
-	lost    int64 // only records
-	keys    uint64
-	scanned func() // ends the scan that is under way; nil: none is
+	seed       uint64
+	random     *rand.Rand
+	config     Config
+	queue      *Queue
+	now        wire.Timestamp
+	start      wire.Offset // of the log
+	batches    []Batch
+	offsets    []offsetModel
+	grants     []Grant // not confirmed yet
+	dead       int64
+	lost       int64 // only records
+	dropped    int64 // dead without a letter, and not reported yet
+	comparedAt wire.Timestamp
+	keys       uint64
+	scanned    func() // ends the scan that is under way; nil: none is
 }
 
 func (m *model) broken(format string, args ...any) {
@@ -96,7 +98,9 @@ func (m *model) produce() {
 }
 
 func (m *model) kill(o *offsetModel, cause State) {
-	m.dead++
+	if m.dead++; !m.config.HasDeadLetters {
+		m.dropped++
+	}
 	o.state, o.due, o.isFinished = cause, 0, !m.config.HasDeadLetters
 }
 
@@ -277,6 +281,7 @@ func (m *model) bury() {
 }
 
 func (m *model) changeLeader() {
+	m.compare() // the next leader does not report this one's losses
 	p := m.queue.Progress()
 	var err error
 	if p.Ranges, err = DecodeRanges(AppendRanges(nil, p.Ranges), p.End); err != nil {
@@ -303,6 +308,10 @@ func (m *model) compare() {
 	if limit := m.config.MaxRanges + 4*int(m.config.MaxLocks); len(p.Ranges) > limit {
 		m.broken("the state is bounded: %d ranges, want at most %d", len(p.Ranges), limit)
 	}
+	if losses := m.queue.TakeLosses(); losses.WithoutLetter != m.dropped || losses != (Losses{}) && p.LossAt < m.comparedAt {
+		m.broken("each loss is reported: got %+v at %d, want %d without a letter since %d", losses, p.LossAt, m.dropped, m.comparedAt)
+	}
+	m.dropped, m.comparedAt = 0, m.now
 	stored := map[wire.Offset]Range{}
 	for _, r := range p.Ranges {
 		for at := r.First; at <= r.Last; at++ {

@@ -43,6 +43,8 @@ type Progress struct {
 	End        wire.Offset
 	Ranges     []Range // ascending, and below End
 	Dead, Lost int64   // ever
+	// LossAt is when a record was last lost, or has died without a letter; 0: never.
+	LossAt wire.Timestamp
 }
 
 // Start returns the offset below which all records are finished.

@@ -55,6 +55,8 @@ type Queue struct {
 	end          wire.Offset
 	spans, spare []span
 	dead, lost   int64
+	lossAt       wire.Timestamp
+	losses       Losses
 	version      int64
 	lastGrant    uint64
 	ranges       []Range // the memory of the last Progress
@@ -104,7 +106,7 @@ func (q *Queue) summarize() *summary {
 
 // New returns the queue that continues a stored one.
 func New(now wire.Timestamp, c *Config, p Progress) *Queue {
-	q := &Queue{end: p.End, dead: p.Dead, lost: p.Lost, members: map[string]*member{}}
+	q := &Queue{end: p.End, dead: p.Dead, lost: p.Lost, lossAt: p.LossAt, members: map[string]*member{}}
 	for _, r := range p.Ranges {
 		if r.State == Acquired {
 			isSpared := c.SparesFirstReturn && !r.WasSpared
@@ -142,7 +144,7 @@ func (q *Queue) Progress() Progress {
 		}
 	}
 	q.ranges = ranges
-	return Progress{End: q.end, Dead: q.dead, Lost: q.lost, Ranges: ranges}
+	return Progress{End: q.end, Dead: q.dead, Lost: q.lost, LossAt: q.lossAt, Ranges: ranges}
 }
 
 func (q *Queue) start() wire.Offset {
@@ -254,6 +256,9 @@ func (q *Queue) kill(c *Config, s *span, cause State) bool {
 	q.version++
 	q.dead += s.Len()
 	s.State, s.member, s.Due = cause, nil, 0
+	if !c.HasDeadLetters {
+		q.noteLoss(&q.losses.WithoutLetter, s.First, s.Len())
+	}
 	return c.HasDeadLetters
 }
 
@@ -299,11 +304,13 @@ func (q *Queue) Advance(now wire.Timestamp, c *Config, logStart wire.Offset) {
 		}
 		q.version++
 		q.lost += s.Len()
+		q.noteLoss(&q.losses.Deleted, s.First, s.Len())
 		s.IsGone = true
 		return s.State.IsDead()
 	})
 	if q.end < logStart {
 		q.version++
+		q.noteLoss(&q.losses.Deleted, q.end, int64(logStart-q.end))
 		q.lost, q.end = q.lost+int64(logStart-q.end), logStart
 	}
 }

@@ -18,7 +18,8 @@ import "github.com/kraftgo/kraftgo/wire"
 // start of the log, and with -1 what the group's settings say.
 //
 // From level 4 on, Letters names the batch of dead letters that may be in their topic already, in the
-// form of package replication/share.
+// form of package replication/share. From level 8 on, LossAt is when a record was last lost, or has died
+// without a letter; 0: never.
 type SharePartitionKey struct {
 	GroupID   string
 	TopicID   wire.TopicID
@@ -83,6 +84,7 @@ type SharePartitionValue struct {
 	Lost            int64
 	Problem         string
 	Letters         []byte // tag 0, aliases the decoded buffer
+	LossAt          int64  // tag 1
 }
 
 // Versions returns the lowest and the highest version.
@@ -125,6 +127,8 @@ func (m *SharePartitionValue) decodeTags(r *wire.Reader, version int16) {
 		switch {
 		case t.Tag == 0:
 			m.Letters = r.Bytes(true)
+		case t.Tag == 1:
+			m.LossAt = r.Int64()
 		default:
 			r.SkipTag()
 		}
@@ -141,6 +145,11 @@ func (m *SharePartitionValue) Size(version int16) int {
 		size := 0
 		size += wire.SizeBytes(m.Letters, true)
 		n += wire.SizeTag(0, size)
+	}
+	if m.LossAt != 0 {
+		size := 0
+		size += 8
+		n += wire.SizeTag(1, size)
 	}
 	return n
 }
@@ -168,12 +177,21 @@ func (m *SharePartitionValue) appendTags(b []byte, version int16) []byte {
 	if len(m.Letters) > 0 {
 		tags++
 	}
+	if m.LossAt != 0 {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if len(m.Letters) > 0 {
 		size := 0
 		size += wire.SizeBytes(m.Letters, true)
 		b = wire.AppendTag(b, 0, size)
 		b = wire.AppendBytes(b, m.Letters, true)
+	}
+	if m.LossAt != 0 {
+		size := 0
+		size += 8
+		b = wire.AppendTag(b, 1, size)
+		b = wire.AppendInt64(b, m.LossAt)
 	}
 	return b
 }

@@ -46,6 +46,8 @@ type SharePartition struct {
 	IsOrdered  bool   `json:"ordered,omitempty"`
 	// Blocked counts the waiting records that the leader knows to wait for an earlier one with their key.
 	Blocked int64 `json:"blocked,omitempty"`
+	// HasRecentLoss says that a record was lost within the last day, or has died without a letter.
+	HasRecentLoss bool `json:"recent_loss,omitempty"`
 }
 
 // RegistryRequest is a request of the schema registry's REST API. The URL has a path and a query.

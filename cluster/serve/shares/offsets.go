@@ -61,7 +61,9 @@ func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Statu
 			if c.ReadsCommitted {
 				at.End = at.Stable
 			}
-			if status.Counts = p.Count(now, at.Start, at.End); status.Lag() > 0 {
+			status.Counts = p.Count(now, at.Start, at.End)
+			status.HasRecentLoss = hasRecentLoss(now, p, status.Counts)
+			if status.Lag() > 0 {
 				status.Oldest, status.Blocked = at.Time, min(at.Blocked, status.Waiting) // the leader's figure is newer
 			}
 		}

@@ -46,6 +46,7 @@ type queue struct {
 	seenVersion                             int64       // of the machine, when sequence last rose
 	next                                    wire.Offset // of the machine, after the last turn; -1: none
 	highWatermark                           wire.Offset // after the last turn
+	nextLossLog                             wire.Timestamp
 	usedAt                                  time.Time
 	isWritingLetters                        bool
 	letterBatch                             share.LetterBatch // the last one that was sent, or the next
@@ -253,7 +254,7 @@ func (q *queue) endStep(now wire.Timestamp, c *groupSettings) (ticket int64) {
 		q.s.spawn(q.writeLetters)
 	}
 	blocked, lookAheadBytes := q.machine.Blocked()
-	due := min(q.machine.NextDue(&c.Config), now+wire.Timestamp(idleTimeout.Milliseconds()))
+	due := min(q.machine.NextDue(&c.Config), q.logLosses(now), now+wire.Timestamp(idleTimeout.Milliseconds()))
 
 	q.s.mu.Lock()
 	defer q.s.mu.Unlock()

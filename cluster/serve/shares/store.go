@@ -153,6 +153,9 @@ func (q *queue) snapshot() (state groups.ShareState, ticket int64, leads bool) {
 		if q.s.opts.Image().Level() >= metadata.LevelOfLetterBatches {
 			state.Letters = q.letterBatch.Encode()
 		}
+		if q.s.opts.Image().Level() >= metadata.LevelOfShareLosses {
+			state.LossAt = int64(p.LossAt)
+		}
 	}
 	// This comes after the read of the log, which a follower may have cut and continued.
 	leads = q.checkLeads(partition) == wire.ErrNone
@@ -212,5 +215,5 @@ func (q *queue) open(c *groupSettings, state *groups.ShareState) wire.ErrorCode 
 
 func progressOf(state *groups.ShareState) (share.Progress, error) {
 	ranges, err := share.DecodeRanges(state.Ranges, state.End)
-	return share.Progress{End: state.End, Ranges: ranges, Dead: state.Dead, Lost: state.Lost}, err
+	return share.Progress{End: state.End, Ranges: ranges, Dead: state.Dead, Lost: state.Lost, LossAt: wire.Timestamp(state.LossAt)}, err
 }

@@ -10,7 +10,8 @@
 # start of the log, and with -1 what the group's settings say.
 #
 # From level 4 on, Letters names the batch of dead letters that may be in their topic already, in the
-# form of package replication/share.
+# form of package replication/share. From level 8 on, LossAt is when a record was last lost, or has died
+# without a letter; 0: never.
 record group 10002 SharePartition
 
 key 0
@@ -32,3 +33,4 @@ value 0 flexible 0+
   Lost             int64
   Problem          string
   Letters          bytes  tag 0
+  LossAt           int64  tag 1
