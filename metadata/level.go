@@ -271,6 +271,9 @@ const LevelOfOrderedDefaults int16 = 8
 // LevelOfShareLosses is the lowest level at which the state of a share group says when it has last lost a record.
 const LevelOfShareLosses int16 = 8
 
+// LevelOfQueueSkips is the lowest level at which an operator can skip or retry a record of a share group.
+const LevelOfQueueSkips int16 = 8
+
 // LevelOfSummons is the lowest level at which a broker asks the others for the waiting members of a share group.
 const LevelOfSummons int16 = 8
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/replication/share"
 )
 
 // GroupType says which of Kafka's group protocols the members of a group use to share their work.
@@ -226,6 +227,8 @@ type GroupPartition struct {
 	// WithheldBy is the principal that last changed the share group's settings for dead letters, if
 	// the letters lack their content because it may not read this topic.
 	WithheldBy string `json:"withheldBy,omitempty"`
+	// Holders has the members of a share group with the oldest records in flight; nil: there are none.
+	Holders *[]share.Holding `json:"holders,omitempty"`
 
 	hasRecentLoss bool
 }

@@ -25,6 +25,8 @@ type SkipQuery struct {
 	// Offset is the record's offset; nil: the next record that a read_committed consumer gets. The
 	// record of a given offset may also be in an aborted or open transaction.
 	Offset *int64
+	// IsRetry asks to deliver the record of a share group now, and not to skip it.
+	IsRetry bool
 }
 
 // Skip is the plan to move a group's committed offset behind one record. New is Offset + 1.
@@ -39,6 +41,8 @@ type Skip struct {
 	// IsEstimate says that not all these records were read. Before is then an upper bound.
 	IsEstimate bool `json:"estimated"`
 	Members    int  `json:"members"` // any member blocks the change
+	// Queue is set for a share group, which skips only the record at Offset, and may have members.
+	Queue *QueueSkip `json:"queue,omitempty"`
 	// Record is nil if the user may not read the topic. Offset may then have no record.
 	Record *kgo.Record `json:"-"`
 
@@ -56,8 +60,10 @@ func (c *Client) PlanSkip(ctx context.Context, group string, q SkipQuery) (Skip,
 		return Skip{}, err
 	}
 	if groups[0].Type == ShareGroup {
-		return Skip{}, refuse("group %s is a share group, and needs no skip: the broker gives up a record after share.delivery.count.limit failed deliveries. "+
-			"With errors.deadletterqueue.topic.name it writes a dead letter, which 'kraftgo group dead-letters %s' shows; see 'kraftgo manual queues'", escape.Name(group), escape.Argument(group))
+		return c.planQueueSkip(ctx, groups[0], q)
+	}
+	if q.IsRetry {
+		return Skip{}, refuse("group %s is no share group, and its consumers retry a record themselves", escape.Name(group))
 	}
 	p, err := c.findStuckPartition(ctx, groups[0], q)
 	if err != nil {
@@ -78,7 +84,7 @@ func (c *Client) PlanSkip(ctx context.Context, group string, q SkipQuery) (Skip,
 	case from >= bounds.end:
 		return Skip{}, refuse("group %s has no lag in %s: there is no record to skip", escape.Name(group), s.at())
 	case s.Offset < bounds.start || s.Offset >= bounds.end:
-		return Skip{}, refuse("%s has no offset %d: its offsets are %d to %d", s.at(), s.Offset, bounds.start, bounds.end-1)
+		return Skip{}, bounds.refuseOffset(s.at(), s.Offset)
 	}
 
 	r := skipReader{at: s.at(), logBounds: bounds, committed: c.newRecordReader(), uncommitted: c.newRecordReaderAt(fetchUncommitted)}
@@ -112,6 +118,9 @@ func (s Skip) refusePassed(offset, committed int64) error {
 func (s Skip) Warnings() []string {
 	warnings := []string{}
 	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+	if s.Queue != nil {
+		return s.Queue.warnings()
+	}
 	if s.Record == nil {
 		add("this user may not read topic %s, so the record is not shown, and offset %d may have none. The skip itself needs that permission too", s.Topic, s.Offset)
 	}
@@ -141,6 +150,9 @@ func (s Skip) DescribeBefore() string {
 // pin the record and the count, so that the command skips no others, whenever it runs.
 func (s Skip) CommandLine() (arguments, flags []string) {
 	flags = []string{fmt.Sprint("--offset ", s.Offset)}
+	if s.Queue != nil && s.Queue.IsRetry {
+		flags = append(flags, "--retry")
+	}
 	if s.Before > 0 {
 		flags = append(flags, fmt.Sprint("--max-records ", s.Before+1))
 	}
@@ -150,6 +162,9 @@ func (s Skip) CommandLine() (arguments, flags []string) {
 // SkipRecord commits the new offset of a plan. It refuses if the group has members, or has moved
 // since the plan, other than towards the record. So it may be called again, and much later.
 func (c *Client) SkipRecord(ctx context.Context, s Skip) error {
+	if s.Queue != nil {
+		return c.skipInQueue(ctx, s)
+	}
 	if s.Record == nil { // the plan is a guess, and a commit needs the same permission
 		return WrapError("read "+s.at().logName(), kerr.TopicAuthorizationFailed)
 	}
@@ -210,7 +225,7 @@ func (c *Client) findStuckPartition(ctx context.Context, g GroupDescription, q S
 	if len(chosen) == 1 {
 		return chosen[0], nil
 	}
-	lagging, err := c.keepUnread(ctx, chosen)
+	lagging, err := c.keepUnread(ctx, g.Type, chosen)
 	switch {
 	case err != nil:
 		return GroupPartition{}, err
@@ -252,7 +267,10 @@ func (c *Client) checkAllCommitted(ctx context.Context, g GroupDescription, topi
 
 // keepUnread drops the partitions that are known to have no unread record, and sets BehindMillis of the
 // others. The lag does not suffice: a transaction marker at the end counts for ever.
-func (c *Client) keepUnread(ctx context.Context, partitions []GroupPartition) (unread []GroupPartition, _ error) {
+func (c *Client) keepUnread(ctx context.Context, kind GroupType, partitions []GroupPartition) (unread []GroupPartition, _ error) {
+	if kind == ShareGroup { // the broker finishes its markers
+		return slices.DeleteFunc(partitions, func(p GroupPartition) bool { return p.Lag != nil && *p.Lag == 0 }), nil
+	}
 	searches := newUnreadSearches(partitions)
 	if err := c.searchUnread(ctx, searches); err != nil {
 		return nil, err

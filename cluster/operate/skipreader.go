@@ -11,6 +11,10 @@ import (
 // logBounds has the log start, the last stable offset and the high watermark of a partition.
 type logBounds struct{ start, stable, end int64 }
 
+func (b logBounds) refuseOffset(at TopicPartition, offset int64) error {
+	return refuse("%s has no offset %d: its offsets are %d to %d", at, offset, b.start, b.end-1)
+}
+
 // findLogBounds fails only for its partition: others of the topic may lack a leader.
 func (c *Client) findLogBounds(ctx context.Context, at TopicPartition) (logBounds, error) {
 	var failure error

@@ -173,9 +173,7 @@ func (q *Queue) Acquire(c *Config, r Request, log Log) Grant {
 	if len(a.edits) == 0 {
 		return a.grant
 	}
-	if last := a.edits[len(a.edits)-1].last; last >= q.end {
-		q.spans, q.end = append(q.spans, span{Range: Range{First: q.end, Last: last}}), last+1
-	}
+	q.extendTo(a.edits[len(a.edits)-1].last)
 	q.version++
 	q.lastGrant++
 	a.grant.id, a.grant.member = q.lastGrant, q.holder(r.Member)
@@ -187,6 +185,13 @@ func (q *Queue) Acquire(c *Config, r Request, log Log) Grant {
 		return e.action != Gap
 	})
 	return a.grant
+}
+
+// extendTo gives the offsets up to last a span, unless they are below the end. The caller then rewrites it.
+func (q *Queue) extendTo(last wire.Offset) {
+	if last >= q.end {
+		q.spans, q.end = append(q.spans, span{Range: Range{First: q.end, Last: last}}), last+1
+	}
 }
 
 // nextCount returns the count of the next delivery, which stops at the highest number that the protocol has.

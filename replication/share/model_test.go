@@ -268,6 +268,26 @@ func (m *model) release() {
 	})
 }
 
+// intervene skips or retries a record in any state, as an operator may.
+func (m *model) intervene() {
+	at := m.random.IntN(len(m.offsets) + 1)
+	if at == len(m.offsets) || !m.offsets[at].isRecord || m.offsets[at].isRemoved || m.keys == 0 && wire.Offset(at) >= m.queue.end {
+		return
+	}
+	o := &m.offsets[at]
+	isWaiting := !o.isFinished && o.state == Available
+	if got := m.queue.Standing(wire.Offset(at)); (!got.IsFinished && !got.IsHeld) != isWaiting || got.IsHeld && got.Holder != o.member {
+		m.broken("an operator sees the state: %d is %+v, and is shown as %+v", at, *o, got)
+	}
+	if m.random.IntN(2) == 0 {
+		if m.queue.Skip(&m.config, wire.Offset(at)); isWaiting {
+			m.kill(o, Rejected)
+		}
+	} else if m.queue.Retry(wire.Offset(at)); isWaiting {
+		o.due = 0
+	}
+}
+
 func (m *model) bury() {
 	dead, below := m.queue.DeadRecords(1+m.random.Int64N(20)), wire.Offset(m.random.IntN(2*len(m.offsets)+1))
 	m.queue.Bury(dead, below)
@@ -344,7 +364,7 @@ func newModel(t *testing.T, seed uint64) *model {
 // run takes random steps: those of all queues, and some more.
 func (m *model) run(more, moreRare []func()) {
 	steps := append(more, m.produce, m.produce, m.acquire, m.acquire, m.acquire, m.endGrant, m.endGrant, m.endGrant, m.endGrant, m.acknowledge, m.acknowledge, m.acknowledge, m.bury)
-	rare := append(moreRare, m.release, m.changeLeader, func() { m.now += 100 }, func() { m.start += wire.Offset(m.random.IntN(len(m.offsets)-int(m.start)+1) / 2) })
+	rare := append(moreRare, m.intervene, m.intervene, m.release, m.changeLeader, func() { m.now += 100 }, func() { m.start += wire.Offset(m.random.IntN(len(m.offsets)-int(m.start)+1) / 2) })
 	for range 400 {
 		list := steps
 		if m.random.IntN(10) == 0 {

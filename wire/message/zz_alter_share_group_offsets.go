@@ -10,6 +10,7 @@ import "github.com/kraftgo/kraftgo/wire"
 type AlterShareGroupOffsetsRequest struct {
 	GroupID string
 	Topics  []AlterShareGroupOffsetsRequestTopic
+	Record  string // tag 10000
 }
 
 // AlterShareGroupOffsetsRequestTopic is a part of [AlterShareGroupOffsetsRequest].
@@ -62,7 +63,18 @@ func (m *AlterShareGroupOffsetsRequest) decode(r *wire.Reader, version int16) {
 		}
 		m.Topics = s
 	}
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *AlterShareGroupOffsetsRequest) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.Record = r.String(true)
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -73,7 +85,12 @@ func (m *AlterShareGroupOffsetsRequest) Size(version int16) int {
 	for i := range m.Topics {
 		n += m.Topics[i].size(version)
 	}
-	n++
+	n++ // fewer than 128 tagged fields
+	if m.Record != "" {
+		size := 0
+		size += wire.SizeString(m.Record, true)
+		n += wire.SizeTag(10000, size)
+	}
 	return n
 }
 
@@ -84,7 +101,22 @@ func (m *AlterShareGroupOffsetsRequest) AppendTo(b []byte, version int16) []byte
 	for i := range m.Topics {
 		b = m.Topics[i].appendTo(b, version)
 	}
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *AlterShareGroupOffsetsRequest) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.Record != "" {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.Record != "" {
+		size := 0
+		size += wire.SizeString(m.Record, true)
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendString(b, m.Record, true)
+	}
 	return b
 }
 
@@ -159,6 +191,7 @@ type AlterShareGroupOffsetsResponse struct {
 	ErrorCode      wire.ErrorCode
 	ErrorMessage   *string
 	Topics         []AlterShareGroupOffsetsResponseTopic
+	Record         string // tag 10000
 }
 
 // AlterShareGroupOffsetsResponseTopic is a part of [AlterShareGroupOffsetsResponse].
@@ -213,7 +246,18 @@ func (m *AlterShareGroupOffsetsResponse) decode(r *wire.Reader, version int16) {
 		}
 		m.Topics = s
 	}
-	r.SkipTags()
+	m.decodeTags(r, version)
+}
+
+func (m *AlterShareGroupOffsetsResponse) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10000:
+			m.Record = r.String(true)
+		default:
+			r.SkipTag()
+		}
+	}
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -224,7 +268,12 @@ func (m *AlterShareGroupOffsetsResponse) Size(version int16) int {
 	for i := range m.Topics {
 		n += m.Topics[i].size(version)
 	}
-	n++
+	n++ // fewer than 128 tagged fields
+	if m.Record != "" {
+		size := 0
+		size += wire.SizeString(m.Record, true)
+		n += wire.SizeTag(10000, size)
+	}
 	return n
 }
 
@@ -237,7 +286,22 @@ func (m *AlterShareGroupOffsetsResponse) AppendTo(b []byte, version int16) []byt
 	for i := range m.Topics {
 		b = m.Topics[i].appendTo(b, version)
 	}
-	b = append(b, 0)
+	b = m.appendTags(b, version)
+	return b
+}
+
+func (m *AlterShareGroupOffsetsResponse) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.Record != "" {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.Record != "" {
+		size := 0
+		size += wire.SizeString(m.Record, true)
+		b = wire.AppendTag(b, 10000, size)
+		b = wire.AppendString(b, m.Record, true)
+	}
 	return b
 }
 

@@ -13,7 +13,13 @@ import (
 // maxSkipExcerpt is how many bytes of a key or value the review of a skip shows.
 const maxSkipExcerpt = 300
 
-func skipFields(context.Context, *visit) ([]field, error) {
+func skipFields(_ context.Context, v *visit) ([]field, error) {
+	if v.param("queue") != "" {
+		return []field{
+			{Name: "offset", Label: "Offset of the record", Kind: "number", Example: "the oldest unfinished record"},
+			{Name: "retry", Label: "Retry it now, and do not skip it", Kind: "checkbox"},
+		}, nil
+	}
 	return []field{{
 		Name: "offset", Label: "Offset of the record", Kind: "number", Example: "the group's next record",
 		Hint: "Consumers commit in batches, so theirs may be a later record than the next. Take the offset from their error.",
@@ -26,7 +32,7 @@ func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	query := operate.SkipQuery{Topic: v.param("topic"), Partition: new(int32(partition))}
+	query := operate.SkipQuery{Topic: v.param("topic"), Partition: new(int32(partition)), IsRetry: form.Get("retry") != ""}
 	if typed := strings.TrimSpace(form.Get("offset")); typed != "" {
 		offset, err := parseNumber("offset", typed, 0, math.MaxInt64)
 		if err != nil {
@@ -44,12 +50,21 @@ func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	}
 	record := operate.RecordPlace{Topic: plan.Topic, Partition: plan.Partition, Offset: plan.Offset}
 	arguments, flags := plan.CommandLine()
-	return &change{
+	c := &change{
 		summary: "The group will skip record " + record.String() + ", which stays in the topic. Its committed offset moves from " + itoa(*plan.Committed) + " to " + itoa(plan.New) + ".",
 		preview: skippedRecord(plan), notes: warningNotes(warnings), button: "Skip record", confirm: group, topics: []string{plan.Topic},
 		Done: "Record " + record.String() + " was skipped.", next: groupCell(group).URL, Command: v.command("group skip", arguments, flags...),
 		apply: func(ctx context.Context) error { return v.cluster.SkipRecord(ctx, plan) },
-	}, nil
+	}
+	if q := plan.Queue; q != nil {
+		c.summary = "The group will give up record " + record.String() + ", as if a member had rejected it. It stays in the topic."
+		c.notes = append(c.notes, "After "+counted(q.Deliveries, "attempt")+": "+q.State()+".")
+		if q.IsRetry {
+			c.summary, c.Done = "The retry delay of record "+record.String()+" will end.", "Record "+record.String()+" is due."
+			c.button, c.confirm = "Retry record", ""
+		}
+	}
+	return c, nil
 }
 
 // skippedRecord shows the bytes of the record without decoding them, which is what the consumer may

@@ -57,7 +57,8 @@ func sharePartitions(_ context.Context, d operate.GroupDescription) (*content, e
 	for _, p := range d.Offsets {
 		var next cell
 		if p.Lag != nil && *p.Lag > 0 {
-			next = links(link{Text: "From the start offset", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))})
+			next = links(link{Text: "From the start offset", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))},
+				link{Text: "Skip or retry a record", URL: changeURL("skip", "group", d.Group, "topic", p.Topic, "partition", itoa(p.Partition), "queue", "1")})
 		}
 		row := []cell{topicCell(p.Topic), plainNumber(p.Partition), optional(p.Committed, plainNumber), optional(p.End, plainNumber), optional(p.Lag, count)}
 		t.add(slices.Concat(row, shareCells(p.Share), []cell{optional(p.BehindMillis, age), next})...)

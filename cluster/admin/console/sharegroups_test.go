@@ -58,6 +58,23 @@ func TestAnOrderedQueueIsShownAndWarnsOfNewPartitions(t *testing.T) {
 	u.wantText(u.review(u.linkOf(add), add), http.StatusOK, "more partitions move keys of topic jobs")
 }
 
+func TestARecordOfAQueueIsRetriedOrSkipped(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.fillQueue()
+	page := withQuery("/group", "name", hostileShare)
+	skip := action{kind: "skip", page: page, form: values("offset", "", "retry", "1")}
+	link := u.linkOf(skip)
+	review := u.wantText(u.review(link, skip), http.StatusOK, "retry delay of record jobs:0@1", "--offset 1 --retry --yes")
+	u.wantText(u.do("/apply", applyForm(review, "")), http.StatusOK, "jobs:0@1 is due")
+	u.want(page, "Waiting 1 ")
+
+	skip.form.Del("retry")
+	review = u.wantText(u.review(link, skip), http.StatusOK, "give up record jobs:0@1")
+	u.wantText(u.do("/apply", applyForm(review, hostileShare)), http.StatusOK, "jobs:0@1 was skipped")
+	u.want(page, "Waiting 0 ", "Dead 2 ")
+}
+
 // letter returns a dead letter of hostileShare, as any producer could write it.
 func letter(origin string, offset int, value []byte) *kgo.Record {
 	r := &kgo.Record{Topic: "dlq.jobs", Value: value}

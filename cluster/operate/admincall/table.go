@@ -4,6 +4,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/replication/share"
 )
 
 // The structs of wire/message that carry the calls.
@@ -65,6 +66,11 @@ func Mirror[Q, A any]() Call[Q, A] { return call[Q, A](mirrorRequest, mirrorResp
 
 // ShareDetails asks for the state of a share group's records in each partition.
 var ShareDetails = query[SharePartition](field(10_000, "WithDetails", sharesRequest), field(10_000, "Details", sharesPartition))
+
+// QueueRecord shows, skips or retries one record of a share group. Its request has no topics, and so changes nothing
+// on a broker that does not know the call.
+var QueueRecord = call[QueueRecordRequest, share.Standing](
+	field(10_000, "Record", "AlterShareGroupOffsetsRequest"), field(10_000, "Record", "AlterShareGroupOffsetsResponse"))
 
 // The fields of DescribeLogDirs.
 var (

@@ -42,6 +42,8 @@ AlterPartitionReassignmentsRequest 10002 Backup
 AlterPartitionReassignmentsRequest 10003 IsRepair
 AlterPartitionReassignmentsResponse 10001 Mirror
 AlterPartitionReassignmentsResponse 10002 Backup
+AlterShareGroupOffsetsRequest 10000 Record
+AlterShareGroupOffsetsResponse 10000 Record
 DescribeClusterRequest 10000 WithHistory
 DescribeClusterRequest 10001 WithNotes
 DescribeClusterRequest 10002 Registry

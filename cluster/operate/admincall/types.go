@@ -48,6 +48,26 @@ type SharePartition struct {
 	Blocked int64 `json:"blocked,omitempty"`
 	// HasRecentLoss says that a record was lost within the last day, or has died without a letter.
 	HasRecentLoss bool `json:"recent_loss,omitempty"`
+	// Holders has the members with the oldest records in flight.
+	Holders []share.Holding `json:"holders,omitempty"`
+}
+
+// QueueAction is what an operator does to a record of a share group.
+type QueueAction string
+
+// The actions.
+const (
+	ShowRecord  QueueAction = "show"
+	SkipRecord  QueueAction = "skip"
+	RetryRecord QueueAction = "retry"
+)
+
+// QueueRecordRequest names a record of a share group. The response has its state before the action.
+type QueueRecordRequest struct {
+	Topic     string         `json:"topic"`
+	Partition wire.Partition `json:"partition"`
+	Offset    wire.Offset    `json:"offset"`
+	Action    QueueAction    `json:"action"`
 }
 
 // RegistryRequest is a request of the schema registry's REST API. The URL has a path and a query.

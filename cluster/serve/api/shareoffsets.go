@@ -132,6 +132,10 @@ var alterShareGroupOffsetsHandler = handle(message.KeyAlterShareGroupOffsets, fu
 	if refusal := b.refuseShareChange(r, auth.Read, m.GroupID, b.whyNoShareGroups()); refusal.Code != wire.ErrNone {
 		return &message.AlterShareGroupOffsetsResponse{ErrorCode: refusal.Code, ErrorMessage: textOrNil(refusal.Message)}
 	}
+	if m.Record != "" {
+		before, refusal := b.intervene(r, m)
+		return &message.AlterShareGroupOffsetsResponse{ErrorCode: refusal.Code, ErrorMessage: textOrNil(refusal.Message), Record: admincall.QueueRecord.Response.Encode(before)}
+	}
 	a, image, offsets := &message.AlterShareGroupOffsetsResponse{}, b.Controller.Image(), map[wire.TopicIDPartition]wire.Offset{}
 	for _, q := range m.Topics {
 		out, t, isAllowed := message.AlterShareGroupOffsetsResponseTopic{TopicName: q.TopicName}, image.Topic(q.TopicName), b.may(r, auth.Read, auth.Topic, q.TopicName)

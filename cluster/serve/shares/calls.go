@@ -18,20 +18,22 @@ import (
 
 // call is a request to a broker. It has one of the fields after Group.
 type call struct {
-	Group   []byte                  `json:"Group,omitempty"` // JSON would change a string that is not UTF-8
-	Store   []groups.ShareState     `json:"Store,omitempty"`
-	Look    []lookup                `json:"Look,omitempty"`
-	Resume  []wire.TopicIDPartition `json:"Resume,omitempty"`
-	Letters *letters                `json:"Letters,omitempty"`
-	Summon  int64                   `json:"Summon,omitempty"` // a number of serial members
-	Lags    []wire.TopicID          `json:"Lags,omitempty"`
+	Group        []byte                  `json:"Group,omitempty"` // JSON would change a string that is not UTF-8
+	Store        []groups.ShareState     `json:"Store,omitempty"`
+	Look         []lookup                `json:"Look,omitempty"`
+	Resume       []wire.TopicIDPartition `json:"Resume,omitempty"`
+	Letters      *letters                `json:"Letters,omitempty"`
+	Summon       int64                   `json:"Summon,omitempty"` // a number of serial members
+	Intervention *intervention           `json:"Intervention,omitempty"`
+	Lags         []wire.TopicID          `json:"Lags,omitempty"`
 }
 
 type answer struct {
 	Codes            []wire.ErrorCode    `json:"Codes,omitempty"`  // for Store
 	Opened           []groups.ShareState `json:"Opened,omitempty"` // for the states of Store without a token
 	Positions        []position          `json:"Positions,omitempty"`
-	Refusal          share.Refusal       `json:"Refusal,omitzero"`           // of Letters
+	Refusal          share.Refusal       `json:"Refusal,omitzero"` // of Letters or Intervention
+	Standing         share.Standing      `json:"Standing,omitzero"`
 	HasSerialMembers bool                `json:"HasSerialMembers,omitempty"` // for Summon
 	Lags             []int64             `json:"Lags,omitempty"`
 
@@ -122,6 +124,8 @@ func (s *Service) serve(ctx context.Context, c *call) (*answer, error) {
 		s.store(string(c.Group))
 	case c.Letters != nil:
 		a.Refusal = s.appendLetters(ctx, c.Group, c.Letters)
+	case c.Intervention != nil:
+		a.Standing, a.Refusal = s.interveneHere(ctx, string(c.Group), c.Intervention)
 	case c.Lags != nil:
 		a.Lags = s.lagsHere(ctx, string(c.Group), c.Lags)
 	case c.Summon > 0:

@@ -31,18 +31,19 @@ func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Statu
 	var progress []share.Progress
 	out := make([][]Status, len(all))
 	for i, g := range all {
-		var orderedGroup []byte
-		if s.settingsOf(g.Group).IsOrdered {
-			orderedGroup = []byte(g.Group)
-		}
+		isOrdered := s.settingsOf(g.Group).IsOrdered
 		for k := range g.States {
 			p, err := progressOf(&g.States[k])
 			status := Status{Partition: g.States[k].Partition, Start: p.Start()}
-			status.SharePartition = admincall.SharePartition{Oldest: wire.NoTimestamp, Problem: g.States[k].Problem, IsOrdered: orderedGroup != nil}
+			status.SharePartition = admincall.SharePartition{Oldest: wire.NoTimestamp, Problem: g.States[k].Problem, IsOrdered: isOrdered}
 			if err != nil {
 				status.Problem = fmt.Sprintf("the stored state does not decode (%v); reset the group in this partition", err)
 			}
-			out[i], progress, list = append(out[i], status), append(progress, p), append(list, lookup{Partition: status.Partition, Offset: max(status.Start, 0), OrderedGroup: orderedGroup})
+			l := lookup{Partition: status.Partition, Offset: max(status.Start, 0)}
+			if isOrdered || p.IsBusy() {
+				l.Group = []byte(g.Group)
+			}
+			out[i], progress, list = append(out[i], status), append(progress, p), append(list, l)
 		}
 	}
 	positions, now := s.look(ctx, list, statusTimeout, false), wire.Timestamp(s.timeOfDay().UnixMilli())
@@ -64,6 +65,7 @@ func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Statu
 			status.Counts = p.Count(now, at.Start, at.End)
 			status.HasRecentLoss = hasRecentLoss(now, p, status.Counts)
 			if status.Lag() > 0 {
+				status.Holders = at.Holders
 				status.Oldest, status.Blocked = at.Time, min(at.Blocked, status.Waiting) // the leader's figure is newer
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/groups"
+	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -15,8 +16,8 @@ type lookup struct {
 	Partition wire.TopicIDPartition `json:"Partition"`
 	Offset    wire.Offset           `json:"Offset"` // -1: the one for the timestamp At
 	At        int64                 `json:"At"`
-	// OrderedGroup asks for the blocked records of that group too.
-	OrderedGroup []byte `json:"OrderedGroup,omitempty"`
+	// Group asks for the blocked and the held records of that group too.
+	Group []byte `json:"OrderedGroup,omitempty"`
 }
 
 // position is the answer to a lookup.
@@ -30,6 +31,7 @@ type position struct {
 	LogEpoch wire.LeaderEpoch `json:"LogEpoch"` // of the record before it
 	Time     wire.Timestamp   `json:"Time"`     // about that of its record
 	Blocked  int64            `json:"Blocked,omitempty"`
+	Holders  []share.Holding  `json:"Holders,omitempty"`
 }
 
 func (s *Service) lookHere(l lookup) position {
@@ -52,12 +54,17 @@ func (s *Service) lookHere(l lookup) position {
 	if l.Offset >= 0 && a.Offset < a.End {
 		a.Time = p.UnreadSince(a.Offset)
 	}
-	if l.OrderedGroup != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if q := s.findLocked(string(l.OrderedGroup), l.Partition); q != nil {
-			a.Blocked = q.blocked
-		}
+	if l.Group == nil {
+		return a
+	}
+	s.mu.Lock()
+	q := s.findLocked(string(l.Group), l.Partition)
+	if q != nil {
+		a.Blocked = q.blocked
+	}
+	s.mu.Unlock()
+	if q != nil {
+		a.Holders = q.holdings()
 	}
 	return a
 }

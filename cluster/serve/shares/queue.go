@@ -305,10 +305,10 @@ func (q *queue) problem() string {
 	case isStalled && stall.IsStuck:
 		return fmt.Sprintf("the record at offset %d is not finished, and so many later ones wait for its key that other keys wait too; "+
 			"%s shows it. Mend why it fails or takes long. "+
-			"If it waits for a retry, a lower kraftgo.share.retry.delay.ms brings that forward", stall.Offset, q.commandToShow(stall.Offset))
+			"The same command can skip it, or retry it now", stall.Offset, q.commandToShow(stall.Offset))
 	case isFailing:
 		return fmt.Sprintf("the record at offset %d has failed %d times or more, and later ones with its key wait while it is retried; "+
-			"%s shows it. Fix why it fails, or give the group a dead letter topic", failing, c.MaxDeliveries, q.commandToShow(failing))
+			"%s shows it. Fix why it fails, or skip it with that command", failing, c.MaxDeliveries, q.commandToShow(failing))
 	case isStalled:
 		return fmt.Sprintf("the key of the record at offset %d has such a backlog that other keys wait for it; "+
 			"make its records quicker, or spread them over more keys", stall.Offset)
@@ -320,5 +320,6 @@ func (q *queue) problem() string {
 }
 
 func (q *queue) commandToShow(o wire.Offset) string {
-	return fmt.Sprintf("'kraftgo consume %s --partition %d --from offset:%d --count 1'", escape.Argument(q.name.Topic), q.name.Partition, o)
+	place := fmt.Sprint(q.name.Topic, ":", q.name.Partition)
+	return fmt.Sprintf("'kraftgo group skip %s'", escape.Arguments([]string{q.group.id, place}, fmt.Sprint("--offset ", o)))
 }

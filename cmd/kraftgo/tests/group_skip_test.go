@@ -153,7 +153,7 @@ func TestSkipAsksWhichPartition(t *testing.T) {
 	q.Want("group skip GROUP", 2, "which partition?", "no committed offset in TOPIC-3:1")
 
 	q.Must("group reset GROUP-share --share --topic TOPIC --to start --yes")
-	q.Want("group skip GROUP-share TOPIC:0 --yes", 2, "share.delivery.count.limit", "dead-letters")
+	q.Want("group skip GROUP-share TOPIC:0 --yes", 2, "has no lag in TOPIC:0")
 }
 
 func TestSkipWaitsForMembersAndKeepsItsRecord(t *testing.T) {

@@ -8,6 +8,7 @@ request
     Partitions  []Partition
       PartitionIndex  partition
       StartOffset     offset
+  Record   string  0+ tag 10000
 
 response
   ThrottleTimeMs  int32
@@ -20,3 +21,4 @@ response
       PartitionIndex  partition
       ErrorCode       error
       ErrorMessage    string?
+  Record          string  0+ tag 10000

@@ -48,8 +48,26 @@ func printSharePartitions(t *output.Table, g operate.GroupDescription) {
 		row := []any{p.Topic, p.Partition, output.NumberText(p.Committed), output.NumberText(p.End), output.NumberText(p.Lag)}
 		t.AddRow(slices.Concat(row, shareCells(p.Share), []any{formatBehind(p.BehindMillis)})...)
 	}
+	printHolders(t, g)
 	for _, p := range g.Problems() {
 		t.StartTable()
 		t.AddLine("PROBLEM: %s: %s", p.Text, p.Why)
+	}
+}
+
+// printHolders prints, for each partition, the members with the oldest records in flight.
+func printHolders(t *output.Table, g operate.GroupDescription) {
+	if !slices.ContainsFunc(g.Offsets, func(p operate.GroupPartition) bool { return p.Holders != nil }) {
+		return
+	}
+	t.StartTable()
+	t.AddRow("OLDEST HELD", "RECORDS", "HOLDER")
+	for _, p := range g.Offsets {
+		if p.Holders == nil {
+			continue
+		}
+		for _, h := range *p.Holders {
+			t.AddRow(operate.RecordPlace{Topic: p.Topic, Partition: p.Partition, Offset: int64(h.First)}, h.Records, operate.HolderName(h.Member))
+		}
 	}
 }

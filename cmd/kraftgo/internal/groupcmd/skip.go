@@ -25,6 +25,7 @@ const skipHelp = `Example:
   kraftgo group skip ledger
   kraftgo group skip ledger refunds:2 --offset 41
   kraftgo group skip ledger refunds:2 --offset 41 --max-records 2 --yes --wait 5m
+  kraftgo group skip workers jobs:0 --offset 8 --retry --yes
 
 The command commits the offset after a poison record. The record stays in the topic. The preview prints the command that skips it, and
 that command skips no other record if it runs again. --yes needs TOPIC:PARTITION, and without --offset each run skips one more.
@@ -37,18 +38,20 @@ read_uncommitted consumers get.
 The group must have no members. A consumer in a restart loop is a member nearly all the time: stop it, skip, and start it again. After
 a crash it stays a member until its session expires: --wait waits for that, and 'kraftgo group kick' ends it at once.
 
-A share group needs no skip: the broker gives up a record after share.delivery.count.limit deliveries. See 'kraftgo manual queues'.`
+A share group may have members. It gives up only the one record, as if a member had rejected it; by default that is its oldest unfinished
+one, and --yes needs --offset. --retry ends the record's retry delay instead. While a member holds the record, --wait waits.`
 
 func skipCommand() *cli.Command {
 	return &cli.Command{
-		Name: "skip", Usage: "skip the poison record at which a consumer group is stuck; without --yes only show it",
+		Name: "skip", Usage: "skip the poison record at which a group is stuck; without --yes only show it",
 		UsageText: "kraftgo group skip GROUP [TOPIC[:PARTITION]] [--offset N] [--yes] [flags]", Description: skipHelp,
 		Flags: connection.Flags(
 			&cli.StringFlag{Name: "topic", Usage: "the record is in `TOPIC`, or in TOPIC:PARTITION"},
 			&cli.IntSliceFlag{Name: "partition", Usage: "the record is in partition `N`"},
 			&cli.Int64Flag{Name: "offset", Usage: "the record is at offset `N`", DefaultText: "the group's next record"},
 			&cli.Int64Flag{Name: "max-records", Value: 1, Usage: "refuse to skip more than `N` records, with those before --offset"},
-			&cli.DurationFlag{Name: "wait", Usage: "with --yes, wait for at most `TIME` until the group has no members", DefaultText: "do not wait"},
+			&cli.BoolFlag{Name: "retry", Usage: "in a share group, deliver the record now, and do not skip it"},
+			&cli.DurationFlag{Name: "wait", Usage: "with --yes, wait for at most `TIME` until no member is in the way", DefaultText: "do not wait"},
 			&cli.BoolFlag{Name: "yes", Usage: "apply the change"},
 			output.FormatFlag()),
 		Action: groupSkip,
@@ -86,7 +89,7 @@ func readSkipQuery(c *cli.Context) (group string, q operate.SkipQuery, err error
 	case c.Duration("wait") < 0:
 		return "", q, fmt.Errorf("--wait %s: want a time such as 5m", c.Duration("wait"))
 	}
-	q.Topic = choice.Topic
+	q.Topic, q.IsRetry = choice.Topic, c.Bool("retry")
 	if len(choice.Partitions) > 0 {
 		q.Partition = &choice.Partitions[0]
 	}
@@ -133,6 +136,8 @@ func groupSkip(c *cli.Context) error {
 		case report.DryRun && plan.Members > 0:
 			report.Warnings = append(report.Warnings, operate.MembersWarning(group, plan.Members))
 		case report.DryRun:
+		case plan.Queue != nil && query.Offset == nil: // the oldest record changes all the time
+			return exit.Refuse("nothing was changed, since a share group needs the offset of the record. For its oldest one, run: %s", command)
 		case plan.Before >= c.Int64("max-records"):
 			return exit.Refuse("nothing was changed, since %s. To allow that, run: %s", plan.DescribeBefore(), command)
 		case plan.Aborted > 0 && query.Offset == nil:
@@ -147,6 +152,10 @@ func groupSkip(c *cli.Context) error {
 			return err
 		}
 		output.PrintWarnings(c, report.Warnings)
+		if plan.Queue != nil {
+			noteQueueSkip(c, report)
+			return nil
+		}
 		if !report.DryRun {
 			output.PrintNote(c, "skipped the %s; the group goes on at offset %d", plural.Pick(plan.Before+1, "record", "records"), plan.New)
 			return nil
@@ -164,20 +173,33 @@ func groupSkip(c *cli.Context) error {
 	})
 }
 
+func noteQueueSkip(c *cli.Context, r skipReport) {
+	switch {
+	case r.DryRun && r.Queue.IsRetry:
+		output.PrintNote(c, "nothing was changed; to retry this record now, run: %s", r.Command)
+	case r.DryRun:
+		output.PrintNote(c, "nothing was changed; to skip this record, run: %s", r.Command)
+	case r.Queue.IsRetry:
+		output.PrintNote(c, "the record waits for no retry delay any more")
+	default:
+		output.PrintNote(c, "skipped the record")
+	}
+}
+
 // skipRetryPause is short, since a consumer that restarts may leave its group empty for only a moment.
 const skipRetryPause = 200 * time.Millisecond
 
-// applySkip tries again while the group has members, for as long as --wait says. It keeps the plan,
+// applySkip tries again while members are in the way, for as long as --wait says. It keeps the plan,
 // so it skips no other record if the group moves on meanwhile.
 func applySkip(c *cli.Context, s *connection.Session, plan operate.Skip) error {
 	deadline := time.Now().Add(c.Duration("wait"))
 	for isFirst := true; ; isFirst = false {
 		err := s.Cluster.SkipRecord(s.Ctx, plan)
 		switch {
-		case !errors.Is(err, operate.ErrGroupHasMembers):
+		case !errors.Is(err, operate.ErrGroupHasMembers) && !errors.Is(err, operate.ErrRecordIsHeld):
 			return err
 		case !c.IsSet("wait"):
-			return fmt.Errorf("%w. With --wait 5m, this command waits until the group is empty", err)
+			return fmt.Errorf("%w. With --wait 5m, this command waits until no member is in the way", err)
 		case !time.Now().Before(deadline):
 			return err
 		case isFirst:
@@ -195,10 +217,17 @@ const maxExcerptBytes = 200
 
 func (r skipReport) addTo(t *output.Table) {
 	t.AddRow("group", r.Group)
-	t.AddRow("members", r.Members)
+	if r.Queue == nil {
+		t.AddRow("members", r.Members)
+	}
 	t.AddRow("partition", operate.TopicPartition{Topic: r.Topic, Partition: r.Partition})
-	t.AddRow("committed", *r.Committed)
-	t.AddRow("new", r.New)
+	if r.Queue == nil {
+		t.AddRow("committed", *r.Committed)
+		t.AddRow("new", r.New)
+	} else {
+		t.AddRow("deliveries", r.Queue.Deliveries)
+		t.AddRow("state", r.Queue.State())
+	}
 	t.StartTable()
 	t.AddRow("offset", r.Offset)
 	if record := r.Record; record != nil {
