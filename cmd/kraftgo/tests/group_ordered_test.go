@@ -83,3 +83,15 @@ func TestAnOperatorSkipsOrRetriesARecordOfAQueue(t *testing.T) {
 	q.Want("group skip GROUP TOPIC:0 --offset 0 --yes", 2, "already finished")
 	q.Want("group skip GROUP TOPIC:0 --offset 3", 2, "has no offset 3")
 }
+
+func TestARecordThatCannotBeWrittenHasFailed(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	q := sh.StartQueue(t)
+	q.Must("config set group GROUP kraftgo.share.ordering=key share.auto.offset.reset=earliest kraftgo.share.retry.delay.ms=3600000")
+	sh.Must(t, "ann:pay\n", q.Words("produce TOPIC --key-separator :")...)
+	if code := sh.RunWith(t.Context(), nil, &failingWriter{}, &commandtest.LockedBuffer{}, q.Words("consume TOPIC --share GROUP")...); code != 1 {
+		t.Errorf("exit %d, want 1", code)
+	}
+	q.Want("group describe GROUP", 0, "delayed 1")
+}

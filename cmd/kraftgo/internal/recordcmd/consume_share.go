@@ -222,6 +222,9 @@ func (r *shareRun) printRecords(ctx context.Context, client *kgo.Client, polled 
 			defer cancel()
 			_ = client.FlushAcks(flushCtx) // noteAcks reports a failure
 		})
+		if err != nil {
+			record.Ack(kgo.AckRelease) // before the close, in which an ordered queue would not take it for a failure
+		}
 		if !isWritten {
 			return err
 		}
