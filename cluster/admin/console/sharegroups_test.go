@@ -44,7 +44,7 @@ func TestShareGroupsAreShownResetAndDeleted(t *testing.T) {
 	}
 }
 
-func TestAnOrderedQueueIsShownAndWarnsOfNewPartitions(t *testing.T) {
+func TestAnOrderedQueueIsShownAndBlocksNewPartitions(t *testing.T) {
 	t.Parallel()
 	w, u := startSingleNode(t)
 	w.fillQueue()
@@ -55,7 +55,7 @@ func TestAnOrderedQueueIsShownAndWarnsOfNewPartitions(t *testing.T) {
 	w.check(err)
 	u.want(withQuery("/group", "name", hostileShare), "Blocked 0 wait for an earlier record with their key")
 	add := action{kind: "add-partitions", page: "/topics/jobs", form: values("partitions", "2")}
-	u.wantText(u.review(u.linkOf(add), add), http.StatusOK, "more partitions move keys of topic jobs")
+	u.wantText(u.review(u.linkOf(add), add), http.StatusUnprocessableEntity, "More partitions would move keys")
 }
 
 func TestARecordOfAQueueIsRetriedOrSkipped(t *testing.T) {

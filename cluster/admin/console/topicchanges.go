@@ -199,13 +199,17 @@ func planPartitions(ctx context.Context, v *visit, form url.Values) (*change, er
 		answers, err = v.admin.ValidateUpdatePartitions(ctx, int(n), t.Topic)
 		err = operate.WrapAnswer("add partitions to topic "+t.Topic, cmp.Or(err, answers[t.Topic].Err), answers[t.Topic].ErrMessage)
 	}
-	return &change{
+	c := &change{
 		summary: fmt.Sprintf("The topic will have %d partitions instead of %d. They cannot be removed again, and new records of a key may go to another partition than its old ones.", n, len(t.Partitions)),
-		notes:   v.cluster.NewPartitionWarnings(ctx, t.Topic)[t.Topic],
 		button:  "Add partitions", Done: fmt.Sprintf("The topic has %d partitions now.", n), next: topicURL(t.Topic),
 		Command: v.command("topic alter", []string{t.Topic}, flag("partitions", itoa(n))),
 		apply:   func(ctx context.Context) error { return v.cluster.AlterTopic(ctx, t.Topic, nil, int(n)) },
-	}, err
+	}
+	if warnings := v.cluster.NewPartitionWarnings(ctx, t.Topic)[t.Topic]; len(warnings) > 0 {
+		c.notes, c.confirm = warningNotes(warnings), t.Topic
+		c.Command += " --force" // here, the confirmation stands for it
+	}
+	return c, err
 }
 
 func replicasFields(ctx context.Context, v *visit) ([]field, error) {

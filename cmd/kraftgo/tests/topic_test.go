@@ -1,6 +1,8 @@
 package tests
 
 import (
+	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
@@ -116,7 +118,7 @@ func TestListTakesPatterns(t *testing.T) {
 	sh.Ends(t, 1, "", "topic list --regex (", "missing closing")
 }
 
-func TestGrowingACompactedTopicWarns(t *testing.T) {
+func TestGrowingACompactedTopicWithRecordsNeedsForce(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
 	sh.StartBroker(t, nil)
@@ -125,5 +127,15 @@ func TestGrowingACompactedTopicWarns(t *testing.T) {
 		t.Errorf("got %q, want no warning for a topic that is not compacted", stderr)
 	}
 	q.Must("topic alter TOPIC --config cleanup.policy=compact,delete")
-	q.Want("topic alter TOPIC --partitions 3", 0, "topic TOPIC is compacted", "kraftgo topic copy")
+	q.Must("topic alter TOPIC --partitions 3")
+	sh.Must(t, "key:value\n", q.Words("produce TOPIC --key-separator :")...)
+	q.Want("topic alter TOPIC --partitions 4", 2, "topic TOPIC is compacted", "kraftgo topic copy", "--force")
+	q.Must("topic alter TOPIC --partitions 4 --force")
+
+	file := filepath.Join(t.TempDir(), "cluster.yaml")
+	if err := os.WriteFile(file, []byte(strings.Replace(q.Must("export"), "partitions: 4", "partitions: 5", 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	q.Want("apply "+file, 2, "topic TOPIC is compacted", "--force")
+	q.Must("apply --force " + file)
 }

@@ -28,7 +28,7 @@ func ApplyCommand() *cli.Command {
 		Flags: connection.Flags(
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show the difference; the exit code is 3 if there is one"},
 			&cli.BoolFlag{Name: "prune", Usage: "delete topics and subjects with 'delete: true', and the users, ACLs and quotas that their sections lack"},
-			&cli.BoolFlag{Name: "force", Usage: "allow settings that delete records, such as a shorter retention or another cleanup policy, and a DENY that cannot match"},
+			&cli.BoolFlag{Name: "force", Usage: "allow settings that delete records, more partitions of a compacted topic, and a DENY that cannot match"},
 			&cli.StringFlag{Name: "password-dir", Usage: "read passwords from the files in `DIR` that have the names of their users"},
 			output.FormatFlag()),
 		Action: exit.EndOnSignal(apply),

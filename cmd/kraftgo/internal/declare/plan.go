@@ -20,7 +20,8 @@ type Options struct {
 	// Prune deletes the topics, users and subjects that the files mark, and the users, ACLs and quotas that
 	// are missing in a section that the files have.
 	Prune bool
-	// Force allows changes of settings that delete records, and a new DENY that misses what it seems to name.
+	// Force allows changes of settings that delete records, more partitions of a compacted topic, and a new DENY
+	// that misses what it seems to name.
 	Force bool
 	// Caller is the user as which brokers know the client; "" if that is not known.
 	Caller string

@@ -73,20 +73,17 @@ func (p *planner) planTopics(ctx context.Context) error {
 			}
 		}
 	}
-	p.warnOfNewPartitions(ctx, grown)
+	p.checkNewPartitions(ctx, grown)
 	p.checkUnits(ctx)
 	return p.findLosses(ctx)
 }
 
-func (p *planner) warnOfNewPartitions(ctx context.Context, changes []*Change) {
-	var topics []string
+// checkNewPartitions refuses those of a compacted topic with records, unless Force allows them.
+func (p *planner) checkNewPartitions(ctx context.Context, changes []*Change) {
 	for _, c := range changes {
-		topics = append(topics, c.Name)
-	}
-	warnings := p.cluster.NewPartitionWarnings(ctx, topics...)
-	for _, c := range changes {
-		for _, warning := range warnings[c.Name] {
-			p.note(c.at, "%s", warning)
+		if warnings := p.cluster.NewPartitionWarnings(ctx, c.Name)[c.Name]; len(warnings) > 0 && !p.Force {
+			p.refuse(c.at, "%s, or add the partitions with --force", warnings[0])
+			p.plan.losses++
 		}
 	}
 }

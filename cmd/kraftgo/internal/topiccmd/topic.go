@@ -66,6 +66,7 @@ func Command() *cli.Command {
 				Flags: connection.Flags(moving.Flags(
 					&cli.IntFlag{Name: "replicas", Usage: "the new replication factor, in `REPLICAS` per partition; higher or lower than now"},
 					&cli.IntFlag{Name: "partitions", Usage: "the new number of `PARTITIONS`, more than now"},
+					&cli.BoolFlag{Name: "force", Usage: "add partitions even to a compacted topic with records"},
 					cmdline.RepeatedFlag("config", "set a setting, `KEY=VALUE`"),
 					cmdline.RepeatedFlag("delete-config", "reset the setting `KEY` to its default"))...),
 				Action: exit.EndOnSignal(topicAlter),
@@ -282,12 +283,14 @@ func topicAlter(c *cli.Context) error {
 				return err
 			}
 		}
+		if partitions > 0 && !c.Bool("force") {
+			if warnings := s.Cluster.NewPartitionWarnings(s.Ctx, topics[0])[topics[0]]; len(warnings) > 0 {
+				return exit.Refuse("%s, or add the partitions with --force", warnings[0])
+			}
+		}
 		alter := func() error { return s.Cluster.AlterTopic(s.Ctx, topics[0], changes, partitions) }
 		if err := configcmd.WithReview(c, s, operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: topics[0]}, settings, alter); err != nil {
 			return err
-		}
-		if partitions > 0 {
-			output.PrintWarnings(c, s.Cluster.NewPartitionWarnings(s.Ctx, topics[0])[topics[0]])
 		}
 		if c.IsSet("replicas") {
 			if err := alterReplicas(c, s, topics[0]); err != nil && (partitions > 0 || len(changes) > 0) {
