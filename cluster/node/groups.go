@@ -77,7 +77,7 @@ func (n *Node) openCoordinators() (err error) {
 		GroupSettings: func(group string) map[string]string {
 			return n.metadata.Image().Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})
 		},
-		ShareLeaders: &n.shares, LogEnds: n.shares.logEnds, MaxShareStates: maxSessionPartitions(memory.Limit()),
+		ShareLeaders: &n.shares, LogEnds: n.shares.logEnds, MaxShareStates: maxShareStates(memory.Limit()),
 		WideMembers: n.shares.wideMembers,
 		CatchUp:     n.catchUpMetadata,
 		MayServe:    n.agent.Load().MayServeReads,

@@ -11,3 +11,11 @@ func TestFetchSessionsFitTheMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestShareStatesFitIntoHalfOfTheMemory(t *testing.T) {
+	for limit, want := range map[int64]int{0: 200_000, 256 << 20: 26_843, 64 << 30: 200_000} {
+		if got := maxShareStates(limit); got != want {
+			t.Errorf("maxShareStates(%d) = %d, want %d", limit, got, want)
+		}
+	}
+}

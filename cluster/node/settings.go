@@ -133,3 +133,12 @@ func groupMemory(limit int64) int64 {
 	}
 	return limit / 16
 }
+
+// maxShareStates returns how many partitions the share groups of a coordinator may have. With its queue on a leader
+// and its place in a session, an idle one takes about 5 KB of the process's memory. So they take at most half of limit.
+func maxShareStates(limit int64) int {
+	if limit == 0 {
+		return maxSessionPartitions(limit)
+	}
+	return min(int(limit/2/5000), maxSessionPartitions(limit))
+}

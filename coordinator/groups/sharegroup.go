@@ -169,7 +169,7 @@ func (s *groupShard) shareStep(g *shareGroup) *sharegroup.Step {
 const maxPairsOfGroup = 4096
 
 // maxPairs returns [sharegroup.Step.MaxPairs]. Each pair is a partition in a session of some broker, and brokers
-// admit as many of these as a coordinator admits states. So the groups of a coordinator keep well below that.
+// admit at least as many of these as a coordinator admits states. So the groups of a coordinator keep well below that.
 func (s *groupShard) maxPairs(g *shareGroup) int {
 	o := &s.c.opts
 	if o.WideMembers == nil || s.c.shareMembers.Load() >= int64(o.WideMembers(g.ID())) {
