@@ -168,6 +168,9 @@ func (s *Service) Serve(r *Request) Response {
 	if e.storing != nil {
 		e.endStoring()
 	}
+	if session.isSerial && !r.IsFetch {
+		e.summonAgain()
+	}
 	slices.SortFunc(a.Results, func(a, b Result) int { return assignor.Compare(a.ID, b.ID) })
 	return a
 }

@@ -113,3 +113,15 @@ func (e *exchange) takeSummonsLocked() bool {
 	}
 	return e.isSummoned
 }
+
+// summonAgain is called at the end of a serial member's acknowledgement. librdkafka passes over a broker at which a
+// request is open. So it has used the summons up at the other brokers, and waits at one of them now.
+func (e *exchange) summonAgain() {
+	e.s.mu.Lock()
+	defer e.s.mu.Unlock()
+	for i := range e.targets {
+		if q := e.targets[i].acknowledged; q != nil {
+			q.offerLocked()
+		}
+	}
+}
