@@ -81,7 +81,7 @@ func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, e
 	l := c.log
 	l.mu.Lock()
 	settings, segments := l.mu.options.Compaction, l.currentSegments()
-	_, _, isMissing := l.Missing() // the missing records may need the tombstones
+	_, _, isMissing := l.ToRefill() // the missing records may need the tombstones
 	if err := l.checkOpenLocked(); err != nil || settings == nil || isMissing || l.suspect.damagedAt != noOffset || len(segments) == 0 {
 		l.mu.Unlock()
 		return p, err
@@ -91,15 +91,19 @@ func (c compactor) plan(limit wire.Offset, withUnsynced bool) (p cleaningPlan, e
 	if pin := l.pin.Load(); pin != nil && !mutant.CleanPastPin.On() {
 		limit = min(limit, pin.stable)
 	}
+	all := segments
 	segments = segments[:len(segments)-1] // not the active one
 	if len(l.syncer.unsynced) > 0 && !withUnsynced {
 		limit = min(limit, l.syncer.unsynced[0].Base)
 	}
 	l.mu.Unlock()
 	now, isAgreed := l.config.agreedTime()
-	for _, s := range segments {
+	for i, s := range segments {
 		if s.End() > limit {
 			break
+		}
+		if l.checkOnlyHole(all, i) != nil { // a cleaning would make it look like a gap
+			return cleaningPlan{}, nil
 		}
 		if s.End() > p.firstDirty {
 			newest, _, err := s.NewestTimestamp()

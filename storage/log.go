@@ -54,7 +54,6 @@ type Log struct {
 	segments        atomic.Pointer[[]*logSegment]
 	compacted       compactionState
 	isRemovalShared atomic.Bool // Options.SharedRemoval of a compacted log, for goroutines that do not hold mu
-	isCompactionOn  atomic.Bool // Options.Compaction is set, likewise
 	epochs          epochCache
 	epochEnds       logcopy.EpochEnds // the method EpochEndOffset, made once since a method value allocates
 	transactions    transactionTable
@@ -145,7 +144,7 @@ func (l *Log) SetOptions(o Options) error {
 	isEmpty := l.Size() == 0 && len(l.mu.producers.states) == 0
 	mustSync := previous.Replicated && !o.Replicated && l.syncer.dirty
 	l.mu.options = o
-	l.publishOptions(o)
+	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
 	var err error
 	if l.checkOpenLocked() == nil {
 		err = l.Tiers().markLocked()
@@ -158,12 +157,6 @@ func (l *Log) SetOptions(o Options) error {
 		l.RequestSync()
 	}
 	return err
-}
-
-// publishOptions stores the options that goroutines need which do not hold mu.
-func (l *Log) publishOptions(o Options) {
-	l.isCompactionOn.Store(o.Compaction != nil)
-	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
 }
 
 // Dir returns the partition's directory.

@@ -20,6 +20,8 @@ type logSegment struct {
 	// for the records there, if they can no longer read this one.
 	replaced atomic.Bool
 	fresh    freshBytes
+	// reachesTo is the base of the next segment, once it is known that there is no hole before that.
+	reachesTo atomic.Int64
 
 	// The fields from here on are guarded by Log.mu.
 

@@ -39,10 +39,15 @@ func (l *Log) lookUp(find func([]*logSegment) (Slice, error)) (Slice, error) {
 }
 
 func (l *Log) batchAtTimestamp(segments []*logSegment, t wire.Timestamp, from wire.Offset) (Slice, error) {
-	for _, s := range segments {
+	for i, s := range segments {
 		r, err := s.BatchAtTimestamp(t, from)
-		if err == nil && r.Size > 0 && r.Position == 0 && s == segments[0] {
-			if err := l.checkPresent(from); err != nil { // a missing batch may be the first one of that time
+		if err == nil && r.Size > 0 && r.Position == 0 { // a missing batch may be the first one of that time
+			if i == 0 {
+				err = l.checkPresent(from)
+			} else if from < s.Base {
+				err = l.checkOnlyHole(segments, i-1)
+			}
+			if err != nil {
 				r.File.Release()
 				return Slice{}, err
 			}

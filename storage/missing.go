@@ -13,9 +13,9 @@ import (
 //
 // No file says so. Open finds it again, since the stored start is below the first segment.
 //
-// A lost file between two others leaves a hole: the segment before it ends without a batch. A read finds
-// that, or the scrubber. Compaction leaves the same in logs of Apache Kafka, so only logs that are not
-// compacted count as having holes.
+// A lost file between two others leaves a hole: the segment before it ends without a batch. Compaction
+// never leaves that, since it keeps the last batch of each segment. A cut within a gap can, and Refill then finds
+// the same gap on another replica. Whatever passes from one segment to the next looks for a hole, and so does the scrubber.
 
 // ErrMissing is the error of a read of records that are missing.
 var ErrMissing = errors.New("the files with these records are missing")
@@ -97,16 +97,20 @@ func (l *Log) ToRefill() (from, to wire.Offset, ok bool) {
 
 // holeAfter returns the hole between a segment and the next one, or nil.
 func (l *Log) holeAfter(segments []*logSegment, i int) (*offsetRange, error) {
-	if i+1 >= len(segments) || l.isCompactionOn.Load() || l.CleanedTo() > segments[i].Base {
+	if i+1 >= len(segments) || wire.Offset(segments[i].reachesTo.Load()) >= segments[i+1].Base {
 		return nil, nil
 	}
 	s, next := segments[i], segments[i+1]
 	end, err := s.ReadEnd()
-	if err != nil || end >= next.Base || next.End()-end > maxSegmentSpan || next.Base <= l.Start() {
+	if err != nil {
 		return nil, err
 	}
-	// A wrong last offset in the last header would look the same.
-	return &offsetRange{max(end, l.Start()), next.Base}, s.VerifyBatchBefore(end)
+	if end >= next.Base || next.End()-end > maxSegmentSpan || next.Base <= l.Start() {
+		s.reachesTo.Store(int64(next.Base))
+		return nil, nil
+	}
+	// A wrong offset in the last header would look the same.
+	return &offsetRange{max(end, l.Start()), next.Base}, s.VerifyEnd()
 }
 
 // checkNoHole returns an error if there is a hole after a segment, and has it refilled.
@@ -119,6 +123,14 @@ func (l *Log) checkNoHole(segments []*logSegment, i int) error {
 		l.config.OnMissing()
 	}
 	return &holeError{*hole}
+}
+
+// checkOnlyHole is checkNoHole for a caller that does not need the segment's last batches to be intact.
+func (l *Log) checkOnlyHole(segments []*logSegment, i int) error {
+	if err := l.checkNoHole(segments, i); errors.Is(err, ErrMissing) {
+		return err
+	}
+	return nil
 }
 
 // holeError is the error of a read that has met a hole. It wraps [ErrMissing].

@@ -179,9 +179,9 @@ func TestOnlyRecordsThatNoReplicaHasAreGivenUp(t *testing.T) {
 	}
 }
 
-func TestMissingRecordsOfACompactedLogAreCopiedBack(t *testing.T) {
+// keyedLogs returns a compacted log that was cleaned, and a replica of it that was not.
+func keyedLogs(t *testing.T, fs vfs.FS, k *testKeeper) (cleaned, other *Log) {
 	var logs [2]*Log
-	fs, k := testFS(t), &testKeeper{}
 	options := refillOptions
 	options.Compaction = &Compaction{}
 	logs[0], _ = testLog(t, testFS(t), &testKeeper{}, options)
@@ -199,11 +199,66 @@ func TestMissingRecordsOfACompactedLogAreCopiedBack(t *testing.T) {
 			}
 		}
 	}
-	source := logs[0]
-	if _, err := source.Clean(Cleaning{Limit: source.End(), Keys: clean.NewOffsetMap(1<<16, clean.Seed{})}); err != nil {
+	cleanAll(t, logs[0])
+	return logs[0], logs[1]
+}
+
+func cleanAll(t *testing.T, l *Log) {
+	t.Helper()
+	if _, err := l.Clean(Cleaning{Limit: l.End(), Keys: clean.NewOffsetMap(1<<16, clean.Seed{})}); err != nil {
 		t.Fatal(err)
 	}
-	l := loseOldestFiles(t, logs[1], fs, k, 2)
+}
+
+func TestAHoleInACompactedLogIsNoGap(t *testing.T) {
+	for _, wasCleaned := range []bool{false, true} {
+		fs, k := testFS(t), &testKeeper{}
+		source, l := keyedLogs(t, fs, k)
+		if wasCleaned {
+			cleanAll(t, l)
+		}
+		l, from, _ := makeHole(t, l, fs, k, false)
+		cleanAll(t, l)
+		if _, _, err := l.Read(from, 1000, l.End(), true); !errors.Is(err, ErrMissing) {
+			t.Fatalf("cleaned before: %t; a read in the hole returns %v, want ErrMissing", wasCleaned, err)
+		}
+		if err := refillFrom(l, source); err != nil {
+			t.Fatal(err)
+		}
+		got := committedBatches(t, l)
+		if want := committedBatches(t, source); slices.ContainsFunc(want, func(o wire.Offset) bool { return !slices.Contains(got, o) }) {
+			t.Errorf("cleaned before: %t; the log has the batches %v, want at least %v", wasCleaned, got, want)
+		}
+	}
+}
+
+func TestNoLookUpPassesOverAHole(t *testing.T) {
+	fs, k := testFS(t), &testKeeper{}
+	l, _ := testLog(t, fs, k, refillOptions)
+	var b batch.Builder
+	for i := range wire.Timestamp(100) {
+		b.Reset(batch.Template{})
+		err := b.Append(1000+i, nil, []byte("value"), nil)
+		h, finishErr := b.Finish()
+		_, _, appendErr := l.AppendAsLeader(Append{Batches: h, LeaderEpoch: 1})
+		_, checkpointErr := l.Checkpoint()
+		if err := errors.Join(err, finishErr, appendErr, checkpointErr); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l, from, _ := makeHole(t, l, fs, k, false)
+	if _, err := l.BatchAtTimestamp(1001+wire.Timestamp(from), 0); !errors.Is(err, ErrMissing) {
+		t.Errorf("a look-up of a time in the hole returns %v, want ErrMissing", err)
+	}
+	if _, err := l.AbortedTransactions(0, from); !errors.Is(err, ErrMissing) {
+		t.Errorf("a look-up of the transactions that may end in the hole returns %v, want ErrMissing", err)
+	}
+}
+
+func TestMissingRecordsOfACompactedLogAreCopiedBack(t *testing.T) {
+	fs, k := testFS(t), &testKeeper{}
+	source, l := keyedLogs(t, fs, k)
+	l = loseOldestFiles(t, l, fs, k, 2)
 	to := l.LocalStart()
 	if err := refillFrom(l, source); err != nil {
 		t.Fatal(err)
@@ -220,7 +275,7 @@ func TestMissingRecordsOfACompactedLogAreCopiedBack(t *testing.T) {
 // opens it again.
 func makeHole(t *testing.T, l *Log, fs vfs.FS, k *testKeeper, cuts bool) (_ *Log, from, to wire.Offset) {
 	t.Helper()
-	segments := l.currentSegments()
+	segments, options := l.currentSegments(), l.Options()
 	err := l.Close()
 	for _, s := range segments[2:4] {
 		for _, suffix := range append(slices.Clone(segment.Suffixes), format.SnapshotSuffix) {
@@ -234,7 +289,7 @@ func makeHole(t *testing.T, l *Log, fs vfs.FS, k *testKeeper, cuts bool) (_ *Log
 		t.Fatal(err)
 	}
 	k.kept.RecoveryPoint = l.End()
-	return openListed(t, fs, k, refillOptions), segments[2].Base, segments[4].Base
+	return openListed(t, fs, k, options), segments[2].Base, segments[4].Base
 }
 
 func TestAHoleIsNoGapAndIsRefilled(t *testing.T) {

@@ -46,7 +46,7 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	l.compacted.fs, l.compacted.dir, l.epochEnds = c.FS, c.Dir, l.EpochEndOffset
 	l.observe()
 	l.missingFrom.Store(int64(noOffset))
-	l.publishOptions(o)
+	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
 	l.mu.options = o
 	l.mu.tierMark = c.Kept.Tier
 	l.mu.Lock()

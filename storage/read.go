@@ -275,7 +275,10 @@ func (l *Log) AbortedTransactions(from, upTo wire.Offset) ([]AbortedTransaction,
 		var done bool
 		var err error
 		s := segments[i]
-		if list, done, err = s.CollectAborted(from, upTo, list); err != nil {
+		if list, done, err = s.CollectAborted(from, upTo, list); err == nil && !done {
+			err = l.checkOnlyHole(segments, i) // the lost file may have had an abort marker
+		}
+		if err != nil {
 			return nil, fmt.Errorf("aborted transactions of %s: %w", l.config.Dir, err)
 		}
 		if done {

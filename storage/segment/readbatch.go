@@ -88,3 +88,37 @@ func (s *Segment) VerifyBatchBefore(o wire.Offset) error {
 	}
 	return err
 }
+
+// VerifyEnd verifies what [Segment.ReadEnd] relies on: the checksum of the last batch, and that it begins after the
+// batches before it. The error wraps ErrCorrupt otherwise.
+func (s *Segment) VerifyEnd() error {
+	size := s.Size()
+	entry, err := s.floorPosition(size)
+	if err == nil && entry.position > 0 { // the last batch may be that of the entry
+		entry, err = s.floorPosition(int64(entry.position) - 1)
+	}
+	if err != nil {
+		return err
+	}
+	f, err := s.OpenLog()
+	if err != nil {
+		return err
+	}
+	defer f.Release()
+	last, next := int64(-1), s.Base
+	end, err := s.Walk(f, int64(entry.position), size, func(h batch.Header, position int64) bool {
+		if last >= 0 && h.BaseOffset() < next {
+			return false
+		}
+		last, next = position, h.NextOffset()
+		return true
+	})
+	switch {
+	case err != nil || last < 0:
+		return err
+	case end < size:
+		return fmt.Errorf("%w: the batch at position %d begins below offset %d", ErrCorrupt, end, next)
+	}
+	_, err = ReadBatch(f, last, end-last)
+	return err
+}

@@ -111,7 +111,7 @@ func (d *Directories) askForMissing(ctx context.Context, b *metadata.BrokerInfo,
 	switch {
 	case c.Source.Start > q.From:
 		return c, c.Source.Start, nil
-	case len(c.Batches) == 0 && max(c.CleanedTo, q.AbortedBelow) <= q.From: // it has a hole there
+	case len(c.Batches) == 0 && (len(c.Source.Epochs) == 0 || max(c.CleanedTo, q.AbortedBelow) <= q.From): // it has a hole there
 		return c, c.Next, nil
 	}
 	return c, q.From, nil
