@@ -277,6 +277,9 @@ const LevelOfQueueSkips int16 = 8
 // LevelOfSummons is the lowest level at which a broker asks the others for the waiting members of a share group.
 const LevelOfSummons int16 = 8
 
+// LevelOfLaggingCopies is the lowest level at which missing records are copied from a replica that is not in sync.
+const LevelOfLaggingCopies int16 = 8
+
 // LevelOfSafeguards is the lowest level at which brokers report their safeguards, for the comparison with new nodes.
 const LevelOfSafeguards int16 = 8
 

@@ -60,8 +60,8 @@
 //     (see package storage): the follower empties the log once a leader has responded, and fetches
 //     everything again.
 //   - The leader has lost its oldest files: it keeps its log start, so no follower deletes these
-//     records, and copies them back (see package storage). A follower that ends below the leader's first
-//     file begins again there, and copies the older records in the same way.
+//     records, and copies them back (see package storage). A follower that has some of them waits for
+//     that. An empty one begins at the leader's first file, and copies the older records in the same way.
 //   - The leader has removed tombstones or markers that a follower lacks and needs: the follower
 //     empties its log too. Package logcopy has this rule, and decides where a follower truncates.
 package replication

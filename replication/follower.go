@@ -198,8 +198,8 @@ func (f *Follower) handleWhileSuspect(r Response, log logcopy.Receiver) Action {
 		return Action{Kind: Retry}
 	}
 	f.mustRefetch = false
-	// The leader has nothing that this log lacks, and may itself have lost records that only this log has.
-	if log.MissesOnlyStart && log.Start <= r.LogStart && len(r.Seed) == 0 {
+	// The leader may itself have lost records that only this log has. So it stays, and its start is copied back.
+	if log.MissesOnlyStart && len(r.Seed) == 0 {
 		return Action{Kind: Retry}
 	}
 	f.beganAt = r.LogStart

@@ -187,10 +187,10 @@ func TestALogThatEndsWithinABatchIsEmptied(t *testing.T) {
 
 func TestALostStartSpreadsToNoFollower(t *testing.T) {
 	outOfRange := Response{Code: wire.ErrOffsetOutOfRange, LogStart: 100} // the leader's files begin there
-	for start, want := range map[wire.Offset]ActionKind{50: Retry, 100: Retry, 150: ClearLog} {
+	for _, start := range []wire.Offset{50, 100, 150} {
 		f, log := NewFollower(3, true), logcopy.Receiver{Start: start, End: Position{Offset: 200, LastEpoch: 2}, MissesOnlyStart: true}
-		if a := f.HandleResponse(3, f.FetchPosition(log.End), outOfRange, log); a.Kind != want || f.FetchPosition(log.End) != log.End {
-			t.Errorf("a follower whose own files begin at %d gets %+v, and fetches from %v; want the kind %d", start, a, f.FetchPosition(log.End), want)
+		if a := f.HandleResponse(3, f.FetchPosition(log.End), outOfRange, log); a.Kind != Retry || f.FetchPosition(log.End) != log.End {
+			t.Errorf("a follower whose own files begin at %d gets %+v, and fetches from %v; want it to keep its log", start, a, f.FetchPosition(log.End))
 		}
 	}
 	for _, isTiered := range []bool{false, true} {

@@ -25,6 +25,9 @@ type Wanted struct {
 	AbortedBelow wire.Offset
 	// Described requests Copied.Source.
 	Described bool
+	// IsCommitted lets a replica that is not in sync return records past its high watermark. This log knows that the
+	// range is committed, and checks the leader epochs of the batches.
+	IsCommitted bool
 }
 
 // WantedStart requests no records, but only the offsets that a replica has: from Copied.Source.Start up to
@@ -44,6 +47,9 @@ type Copied struct {
 	// CleanedTo, and has not left out aborted transactions. If Source.Start is past the start of the
 	// range, the other log has deleted these records, and there are no batches.
 	Source *logcopy.Description
+	// HasSameHistory is set by the receiver if it knows that the other log does not diverge from this one. The leader
+	// epochs of the batches then count: this log may have lost its own with the files.
+	HasSameHistory bool
 }
 
 // compaction returns what the other log may have removed.
@@ -328,7 +334,7 @@ func (w *repairer) checkPart(part *Copied, from wire.Offset, old *logSegment) (e
 		case own == wire.NoLeaderEpoch, own == h.LeaderEpoch() && own == l.EpochAt(end-1):
 		// The other replica has checked the epoch. If both logs have the same epoch at the end of the
 		// segment, they have the same history, and this log has only assumed where an epoch starts.
-		case mayHaveGaps && part.Source != nil && h.LeaderEpoch() >= 0 && part.Source.EpochAt(old.End()-1) == l.EpochAt(old.End()-1):
+		case h.LeaderEpoch() >= 0 && (part.HasSameHistory || mayHaveGaps && part.Source != nil && part.Source.EpochAt(old.End()-1) == l.EpochAt(old.End()-1)):
 			l.epochs.correct(h.LeaderEpoch(), base, end)
 		default:
 			return 0, fmt.Errorf("the batch at offset %d has leader epoch %d, but this log has epoch %d for that offset", base, h.LeaderEpoch(), own)

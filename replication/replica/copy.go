@@ -13,9 +13,12 @@ import (
 // asks for a description, a replica that has deleted the range says so instead ([storage.Copied]).
 func (p *Partition) CopyRecords(q storage.Wanted) (c storage.Copied, err error) {
 	log, high := p.log, p.HighWatermark()
+	if q.IsCommitted {
+		high = log.End()
+	}
 	switch {
 	case q == storage.WantedStart: // a suspect replica may be waiting for the one that asks
-	case log.Suspect() != "":
+	case log.Suspect() != "" && !(q.IsCommitted && storage.Deleter{Log: log}.HasOnlyLostStart()):
 		return c, fmt.Errorf("%s: the replica is suspect: %s", p.Name, log.Suspect())
 	case q.From < log.Start() && !q.Described || q.From >= q.UpTo || q.UpTo > high:
 		return c, fmt.Errorf("%s: offsets %d to %d were requested, and the replica has %d to %d", p.Name, q.From, q.UpTo, log.Start(), high)

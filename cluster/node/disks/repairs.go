@@ -56,8 +56,8 @@ func (d *Directories) copyRecords(ctx context.Context, key wire.TopicIDPartition
 	return storage.Copied{}, errors.Join(errs...)
 }
 
-// copyMissing implements [disk.Options.CopyMissing]. It copies only from the ISR, whose logs have the
-// history of the leader's. But any other replica may still return with the records.
+// copyMissing implements [disk.Options.CopyMissing]. The ISR has the history of the leader's log. Any
+// other replica is a source only if the leader epochs can show that, and is otherwise waited for.
 func (d *Directories) copyMissing(ctx context.Context, key wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
 	m := d.opts.Metadata.Image()
 	t := m.TopicByID(key.Topic)
@@ -65,6 +65,8 @@ func (d *Directories) copyMissing(ctx context.Context, key wire.TopicIDPartition
 		return storage.Copied{}, errors.New("this broker does not know the present replicas yet")
 	}
 	p := &t.Partitions[key.Partition]
+	log := d.storage.Set.Log(key)
+	canCheckEpochs := m.Level() >= metadata.LevelOfLaggingCopies && log != nil && log.EpochAt(q.From) != wire.NoLeaderEpoch
 	lowest := q.UpTo
 	var errs []error
 	for _, id := range p.Replicas {
@@ -75,11 +77,14 @@ func (d *Directories) copyMissing(ctx context.Context, key wire.TopicIDPartition
 		if m.Level() < metadata.LevelOfLogDescriptions {
 			return storage.Copied{}, &metadata.LevelTooLowError{Needs: metadata.LevelOfLogDescriptions, Finalized: m.Level()}
 		}
-		c, first, err := d.askForMissing(ctx, b, slices.Contains(p.ISR, id), key, q)
+		isInSync := slices.Contains(p.ISR, id)
+		q.IsCommitted = !isInSync && canCheckEpochs
+		c, first, err := d.askForMissing(ctx, b, isInSync, key, q)
 		switch {
 		case err != nil:
 			errs = append(errs, err)
 		case first <= q.From:
+			c.HasSameHistory = isInSync
 			return c, nil
 		default:
 			lowest = min(lowest, first)
@@ -100,6 +105,10 @@ func (d *Directories) askForMissing(ctx context.Context, b *metadata.BrokerInfo,
 	switch start, end := c.Source.Start, c.Source.Next; {
 	case start > q.From:
 		return c, start, nil
+	case q.IsCommitted && end <= q.From:
+		return c, q.UpTo, nil
+	case q.IsCommitted:
+		q.UpTo = min(q.UpTo, end)
 	case !isInSync && end > 0 && end < q.UpTo: // it cannot catch up before these records are back or given up
 		return c, q.UpTo, nil
 	case !isInSync:

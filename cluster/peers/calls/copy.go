@@ -53,7 +53,7 @@ func decodeCopyResponse(b []byte, isDescribed bool) (c copyResponse, err error) 
 // the next call has to continue. The call does not count as a fetch of a follower. Every broker
 // knows this call if the level of the metadata is at least [metadata.LevelOfRepairs].
 func (c *Client) CopyRecords(ctx context.Context, b *metadata.BrokerInfo, key wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
-	request := describedCopyRequest{copyRequest{Partition: key, From: q.From, UpTo: q.UpTo, CleanedTo: q.CleanedTo}, q.AbortedBelow, q.Described}
+	request := describedCopyRequest{copyRequest{Partition: key, From: q.From, UpTo: q.UpTo, CleanedTo: q.CleanedTo}, q.AbortedBelow, q.Described, q.IsCommitted}
 	var batches []byte
 	for {
 		body, err := c.requestCopy(ctx, b, request)
@@ -120,7 +120,7 @@ func (s *Server) serveCopyRecords(body []byte) ([]byte, error) {
 	if p == nil {
 		return nil, fmt.Errorf("this broker has no replica of partition %d of topic %s", q.Partition.Partition, q.Partition.Topic)
 	}
-	c, err := p.CopyRecords(storage.Wanted{From: q.From, UpTo: q.UpTo, CleanedTo: q.CleanedTo, AbortedBelow: q.AbortedBelow, Described: q.Described})
+	c, err := p.CopyRecords(storage.Wanted{From: q.From, UpTo: q.UpTo, CleanedTo: q.CleanedTo, AbortedBelow: q.AbortedBelow, Described: q.Described, IsCommitted: q.IsCommitted})
 	if storage.IsDamage(err) {
 		s.opts.CheckLog(q.Partition, q.From)
 	}

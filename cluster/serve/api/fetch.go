@@ -311,6 +311,8 @@ func isRefusal(code wire.ErrorCode) bool {
 // follower, the result of the target becomes an error.
 func (f *fetch) noteFollower(o *fetched, t *replica.FetchTarget) {
 	switch {
+	case o.code == wire.ErrOffsetOutOfRange && o.partition != nil && f.hasMissingRecords(o.partition.Log(), t):
+		o.code = wire.ErrKafkaStorageError // it would delete them to begin again, so it waits until they are copied
 	case (o.code == wire.ErrOffsetOutOfRange || o.code == wire.ErrOffsetMovedToTieredStorage) && o.partition != nil:
 		o.code, o.logStart = wire.ErrOffsetOutOfRange, o.partition.Log().PresentStart() // where the follower can begin again
 		f.addSeed(o)
@@ -325,6 +327,13 @@ func (f *fetch) noteFollower(o *fetched, t *replica.FetchTarget) {
 			o.partition.FollowerCompacted(f.follower, f.followerEpoch, t.LeaderEpoch, logcopy.Compaction{CleanedTo: t.CleanedTo, RemovedBelow: t.RemovedBelow})
 		}
 	}
+}
+
+// hasMissingRecords reports whether a follower ends within the records that the log misses, and has some of them.
+func (f *fetch) hasMissingRecords(log *storage.Log, t *replica.FetchTarget) bool {
+	from, to, isMissing := log.Missing()
+	return isMissing && from < t.Offset && t.Offset < to && t.LastEpoch != wire.NoLeaderEpoch && log.EpochAt(t.Offset-1) == t.LastEpoch &&
+		f.broker.Controller.Image().Level() >= metadata.LevelOfLaggingCopies
 }
 
 // readTarget reads one target into o. If that fails, it sets the error code in o.

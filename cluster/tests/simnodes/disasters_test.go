@@ -30,6 +30,7 @@ var disasters = map[string]func(*historyRun){
 	"lost segment":      loseFirstSegments,
 	"lost oldest files": loseOldestFiles,
 	"lost leader files": loseLeadersFiles,
+	"lagging follower":  loseFilesOfALaggingFollower,
 	"lost middle files": loseMiddleFiles,
 	"erasure":           eraseUnderPowerLoss,
 	"flipped metadata":  flipMetadataBits,

@@ -102,6 +102,7 @@ func loseOldestFiles(h *historyRun) {
 	log := x.replica(topic, 0).Log()
 	h.endAll(false, func() { h.removeFirstSegments(x, log) })
 	h.startInAnyOrder(slices.Clone(h.nodes), 100*time.Millisecond)
+	h.awaitWholeReplicas()
 }
 
 // loseLeadersFiles removes the oldest files of the only replica that may lead. That costs no record,
@@ -130,6 +131,28 @@ func loseLeadersFiles(h *historyRun) {
 	h.interrupt([]*simNode{leader, third}[h.random.IntN(2)])
 	intact.start(asMember)
 	h.interrupt(leader)
+	h.awaitWholeReplicas()
+}
+
+// loseFilesOfALaggingFollower removes files of the leader within which the only other copy ends. That costs only the
+// records that the follower lacks.
+func loseFilesOfALaggingFollower(h *historyRun) {
+	h.write(4)
+	h.awaitInSync()
+	at := wire.TopicPartition{Topic: untieredTopic}
+	topic := h.newest().Topic(at.Topic)
+	leader, lagging, third := h.drawOrder()
+	logs := map[*simNode]*storage.Log{leader: leader.replica(topic, 0).Log(), third: third.replica(topic, 0).Log()}
+	laggingEnd := int64(lagging.replica(topic, 0).Log().End())
+	lagging.stop()
+	h.store.SetFault("fails", 1) // otherwise the backup would have the records that are lost
+	h.write(8)
+	third.stop()
+	leader.stop()
+	left := min(h.removeFirstSegments(leader, logs[leader]), h.removeFirstSegments(third, logs[third]))
+	h.note("the follower ends at %d", laggingEnd)
+	maps.DeleteFunc(h.model[at].records, func(o int64, _ string) bool { return laggingEnd <= o && o < int64(left) })
+	h.startInAnyOrder(slices.Clone(h.nodes), time.Second)
 	h.awaitWholeReplicas()
 }
 
