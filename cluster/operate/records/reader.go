@@ -131,6 +131,8 @@ func (r *Reader) nextAsWritten() (*kgo.Record, error) {
 	}
 	if out.Value != nil {
 		r.noteCR(line)
+	} else if len(bytes.TrimSpace(out.Key)) < len(out.Key) {
+		return nil, fmt.Errorf("line %d: the key %q of a tombstone begins or ends with a blank. Remove that, or use --input json to delete just this key", r.line, out.Key)
 	}
 	return out, nil
 }

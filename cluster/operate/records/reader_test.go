@@ -213,6 +213,7 @@ func TestAFileOfTombstonesDeletesOrIsRefused(t *testing.T) {
 		{"-", "a:-\u00a0\n", "", "only in blanks"},
 		{"", "a: \n", "", "only in blanks"},
 		{"-", "a:-\rb:-\r", "", "CR alone"},
+		{"-", "a :v\nb :-\n", "a =v,", "ends with a blank"},
 	} {
 		r := NewReader(strings.NewReader(c.input), 100)
 		r.Separator, r.Null = []byte(":"), []byte(c.null)
