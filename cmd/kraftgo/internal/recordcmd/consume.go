@@ -58,6 +58,7 @@ With --share, the members of the group consume the topic as a queue, and each re
 
 A record is committed or accepted when it has been written to the output. If that is a pipe, the next program must have read
 it. All other records are delivered again. --share puts one record at a time into a pipe, and --group more if they are read quickly.
+A program such as head reads more than it uses, so end the run with --count instead.
 
 PLACE is start, end, offset:N, or a time: 2026-12-20, 2026-12-20T10:00:00Z, milliseconds since 1970, or -10m for ten
 minutes ago and -2d for two days ago. A time without a zone is local time.
