@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
@@ -40,12 +41,24 @@ func (n *Node) checkSafeguards() error {
 		isBrokerDown = b.Fenced
 		return !isBrokerDown
 	})
-	if err := n.last.CheckNewNode(m, n.sockets.Endpoints, n.config.Unattended && isBrokerDown); err != nil {
-		if control.WasFoundedSecure(m) {
-			err = fmt.Errorf("%w. The cluster was founded with --secure, so a token of 'kraftgo cluster token' has all that the node needs to log clients in", err)
-		}
+	if err := n.findWeakness(m, n.config.Unattended && isBrokerDown); err != nil {
 		isFirstStart := n.config.Join || n.dir.Generation == 1 // a refused start is not counted
 		return errors.Join(err, n.dir.WithdrawStart(isFirstStart))
+	}
+	return nil
+}
+
+// findWeakness returns why this node would weaken the cluster. With isUrgent, it may lack a working backup.
+func (n *Node) findWeakness(m *metadata.Image, isUrgent bool) error {
+	err := n.last.CheckNewNode(m, n.sockets.Endpoints, isUrgent)
+	switch {
+	case err != nil && control.WasFoundedSecure(m):
+		return fmt.Errorf("%w. The cluster was founded with --secure, so a token of 'kraftgo cluster token' has all that the node needs to log clients in", err)
+	case err != nil || isUrgent || m.Level() < metadata.LevelOfSafeguards:
+		return err
+	}
+	if err := backup.CheckKey(n.run.ctx, backupNode(n)); err != nil {
+		return fmt.Errorf("this node has not joined, since it could not back up its partitions without the --bucket-key-file of the other nodes: %w", err)
 	}
 	return nil
 }

@@ -96,6 +96,9 @@ func (b *Bucket) Descriptor(ctx context.Context) (Descriptor, error) {
 	return confirmed(ctx, b, func() (Descriptor, error) { return b.readDescriptor(ctx) })
 }
 
+// ErrOtherKey means that a bucket has a backup, and was opened with none of its keys.
+var ErrOtherKey = errors.New("the key is not one of the backup")
+
 func (b *Bucket) readDescriptor(ctx context.Context) (d Descriptor, _ error) {
 	text, err := b.getDescriptor(ctx)
 	if err != nil {
@@ -116,8 +119,8 @@ func (b *Bucket) readDescriptor(ctx context.Context) (d Descriptor, _ error) {
 	if hasKey, err := b.hasKeyOfNewestPoint(ctx); hasKey || err != nil {
 		return d, err
 	}
-	return d, fmt.Errorf("the key is not one of the backup at %s: its id is %s, and the backup has %s, and any below %s. Give the file with which the backup was made",
-		b.Address, b.Keys[0].ID, strings.Join(d.Keys, ", "), keysFolder)
+	return d, fmt.Errorf("%w at %s: its id is %s, and the backup has %s, and any below %s. Give the file with which the backup was made",
+		ErrOtherKey, b.Address, b.Keys[0].ID, strings.Join(d.Keys, ", "), keysFolder)
 }
 
 // PutDescriptor writes a descriptor, to which it adds the key for new objects.

@@ -108,7 +108,7 @@ func (s *Service) openBucket() (*bucket.Bucket, error) {
 	case !s.hasBucket():
 		return nil, errNoBucket
 	case s.Settings.StaticText(config.BucketKeyFile) == "":
-		return nil, errors.New("the bucket needs a key: give --bucket-key-file. If you have no key yet, make a new file with: head -c 32 /dev/urandom | base64")
+		return nil, errors.New("the bucket needs a key: give --bucket-key-file, which is the same for all nodes. For a new backup, make one with: head -c 32 /dev/urandom | base64")
 	}
 	b, err := s.Open(s.address(), s.Settings.StaticText(config.BucketKeyFile))
 	if err == nil && !s.first.CompareAndSwap(nil, b) {
@@ -124,6 +124,24 @@ func CheckSettings(n Node) error {
 	}
 	return nil
 }
+
+// CheckKey returns an error if a node's bucket has a backup that its keys do not open. A bucket that does not answer
+// passes.
+func CheckKey(ctx context.Context, n Node) error {
+	ctx, cancel := context.WithTimeout(ctx, keyCheckLimit)
+	defer cancel()
+	b, err := (&Service{Node: n}).openBucket()
+	if err == nil {
+		_, err = b.Descriptor(ctx)
+	}
+	if errors.Is(err, bucket.ErrOtherKey) {
+		return err
+	}
+	return nil
+}
+
+// keyCheckLimit is short, since the start of a new node waits for it.
+const keyCheckLimit = 5 * time.Second
 
 // Run works until ctx ends: it takes points while this node is the controller, uploads pieces, and restores topics.
 func (s *Service) Run(ctx context.Context) {

@@ -10,6 +10,21 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
+func TestANewNodeWithAnotherKeyIsRefused(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	sh, b := commandtest.NewShell(t), commandtest.NewBackup(t)
+	first := startTieredNode(t, sh, b, "init", t.TempDir())
+	first.WaitForStderr(t, "join --data DIR --seed "+first.ready["gossip"]+" --bucket "+b.Dir+" --bucket-key-file "+b.Key)
+	awaitPoint(t, sh)
+	wrong, data := b, t.TempDir()
+	wrong.Key = commandtest.WritePrivate(t, t.TempDir(), "key", "another key of thirty-two bytes .\n")
+	refused := sh.Start(t, wrong.Node("join", data, "--seed", first.ready["gossip"], "--bucket", b.Dir)...)
+	refused.WaitForStderr(t, "without the --bucket-key-file of the other nodes")
+	refused.WaitForExit(t, 1)
+	startTieredNode(t, sh, b, "join", data, "--seed", first.ready["gossip"])
+}
+
 func TestANodeThatJoinsWithoutTheBucketIsNamedEverywhere(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()

@@ -464,9 +464,9 @@ func printReady(c *cli.Context, n *cluster.Node, conf cluster.Config, mode start
 	switch mode {
 	case founding:
 		printFounded(w, a, dir, conf.Secure, conf.AdminPassword != "")
-		joinFlags := "--seed " + escape.Word(a.Gossip)
+		joinFlags := "--seed " + escape.Word(a.Gossip) + bucketFlags(c)
 		if n.HasSecret() {
-			joinFlags = fmt.Sprintf("--token-file FILE   # where FILE has what 'kraftgo cluster token --data %s' prints: the secret is in it", escape.Word(dir))
+			joinFlags = fmt.Sprintf("--token-file FILE%s   # where FILE has what 'kraftgo cluster token --data %s' prints: the secret is in it", bucketFlags(c), escape.Word(dir))
 		}
 		fmt.Fprintf(w, "A further node joins with\n  kraftgo join --data DIR %s\n\nCtrl-C stops it; 'kraftgo start --data %s%s' starts it again.\n", joinFlags, escape.Word(dir), flagsToRepeat(c))
 	case joining:
@@ -521,9 +521,7 @@ func flagsToRepeat(c *cli.Context) (flags string) {
 	if name := c.String("config"); name != "" {
 		flags += " --config " + escape.Word(name)
 	}
-	if c.IsSet("bucket") {
-		flags += " --bucket " + escape.Word(c.String("bucket")) + " --bucket-key-file " + escape.Word(c.String("bucket-key-file"))
-	}
+	flags += bucketFlags(c)
 	for _, pair := range c.StringSlice("set") {
 		name, _, _ := strings.Cut(pair, "=")
 		name = strings.TrimSpace(name)
@@ -533,6 +531,13 @@ func flagsToRepeat(c *cli.Context) (flags string) {
 		flags += " --set " + escape.Word(pair)
 	}
 	return flags
+}
+
+func bucketFlags(c *cli.Context) string {
+	if !c.IsSet("bucket") {
+		return ""
+	}
+	return " --bucket " + escape.Word(c.String("bucket")) + " --bucket-key-file " + escape.Word(c.String("bucket-key-file"))
 }
 
 func printFounded(w io.Writer, a cluster.Address, dir string, secure, isPasswordGiven bool) {
