@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,6 +70,15 @@ func formatThrottled(partition int32, brokers []int32) []string {
 	return out
 }
 
+// joinThrottled returns the value of a setting for some replicas. If they do not fit into a string of the protocol, it
+// stands for all replicas of the topic, of which brokers throttle only those that are not in sync.
+func joinThrottled(replicas []string) string {
+	if list := strings.Join(replicas, ","); len(list) <= math.MaxInt16 {
+		return list
+	}
+	return "*"
+}
+
 // throttleWhile limits replication, and then calls the function move, which carries out the moves.
 // If o.Wait is set and the function returns no error, all moves are complete, and throttleWhile
 // removes the limit. Otherwise it reports that the limit remains.
@@ -111,7 +121,7 @@ func (c *Client) setThrottle(ctx context.Context, list []Assignment, bytesPerSec
 		return t, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.topics)) {
-		leaders, followers := strings.Join(t.topics[name].leaders, ","), strings.Join(t.topics[name].followers, ",")
+		leaders, followers := joinThrottled(t.topics[name].leaders), joinThrottled(t.topics[name].followers)
 		answers, err := c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: leaderReplicas, Value: &leaders}, {Name: followerReplicas, Value: &followers}}, name)
 		if err := wrapAlterConfigs("throttle topic", answers, err); err != nil {
 			return t, err

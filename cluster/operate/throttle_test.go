@@ -21,3 +21,9 @@ func TestReplicasOfMovesAreThrottled(t *testing.T) {
 		t.Errorf("got leaders %v, followers %v and brokers %v; want leaders 0:1,0:2,10:1, followers 0:3,10:4,10:5 and brokers 1 to 5", topic.leaders, topic.followers, got.brokers)
 	}
 }
+
+func TestTheThrottleOfThousandsOfPartitionsFitsIntoARequest(t *testing.T) {
+	if got := joinThrottled(slices.Repeat([]string{"1234:1"}, 5000)); got != "*" {
+		t.Errorf("got a value of %d bytes, want the one for all replicas", len(got))
+	}
+}
