@@ -266,6 +266,9 @@ func (h *historyRun) awaitExactPoint() *bucket.Point {
 			err = operate.NewClient(client).AdoptBucket(ctx)
 		}
 		names := h.points()
+		if len(names) == 0 {
+			return "the bucket has no point yet"
+		}
 		name = names[len(names)-1]
 		if status.Problem != "" || !name.IsExact || !name.At().After(begin) {
 			return fmt.Sprintf("the status is %+v (error %v)", status, err)
