@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"regexp/syntax"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -34,6 +35,7 @@ type Pattern struct {
 	text        []byte
 	isSubstring bool
 	expression  *regexp.Regexp // nil: the field text is the pattern
+	literals    literals       // of the expression
 }
 
 // ParsePattern reads a pattern: a text, or a regular expression between slashes. Errors begin with
@@ -46,7 +48,8 @@ func ParsePattern(name, s string, isSubstring bool) (*Pattern, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", name, s, err)
 	}
-	return &Pattern{expression: e}, nil
+	parsed, err := syntax.Parse(e.String(), syntax.Perl)
+	return &Pattern{expression: e, literals: literalsOf(parsed)}, err
 }
 
 // Exact returns the only text that matches the pattern, and whether there is just one.
@@ -73,13 +76,14 @@ func (r endingReader) ReadRune() (rune, int, error) {
 	return r.Reader.ReadRune()
 }
 
-func (p *Pattern) matches(ctx context.Context, b []byte) bool {
+// Matches reports whether the pattern matches a key or value. A nil pattern matches all.
+func (p *Pattern) Matches(ctx context.Context, b []byte) bool {
 	switch {
 	case p == nil:
 		return true
 	case b == nil: // a record without a key or a value
 		return false
-	case p.expression != nil && ctx.Err() != nil:
+	case p.expression != nil && (ctx.Err() != nil || p.literals.ruleOut(b)):
 		return false
 	case p.expression != nil && len(b) > longText && ctx.Done() != nil:
 		return p.expression.MatchReader(endingReader{bytes.NewReader(b), ctx})
@@ -101,17 +105,22 @@ func (f *Filter) Matches(r *kgo.Record) bool { return f.MatchesWithin(context.Ba
 
 // MatchesWithin is Matches, but returns soon after ctx has ended. Its result then means nothing.
 func (f *Filter) MatchesWithin(ctx context.Context, r *kgo.Record) bool {
-	if !f.Key.matches(ctx, r.Key) || !f.Value.matches(ctx, r.Value) {
+	return f.MayMatch(ctx, r) && f.Value.Matches(ctx, r.Value) && f.Where.Matches(r.Value)
+}
+
+// MayMatch is MatchesWithin for the key and the headers. It spares the decoding of most values in a search for these.
+func (f *Filter) MayMatch(ctx context.Context, r *kgo.Record) bool {
+	if !f.Key.Matches(ctx, r.Key) {
 		return false
 	}
 	for _, want := range f.Headers {
 		found := false
 		for _, h := range r.Headers {
-			found = found || h.Key == want.Name && want.Value.matches(ctx, h.Value)
+			found = found || h.Key == want.Name && want.Value.Matches(ctx, h.Value)
 		}
 		if !found {
 			return false
 		}
 	}
-	return f.Where.Matches(r.Value)
+	return true
 }
