@@ -29,6 +29,7 @@ func TestBinaryFormatsAreGuessedOrChosen(t *testing.T) {
 	u.lack(u.see(path+"keyas=stored&valueas=stored", "00 00 00 00 00 00 00 2a"), "int64?", "city")
 	chosen := u.see(path+"keyas=int32", "int32 1094861636", "it is no int32: its length is")
 	u.see(chosen.find(`href="(/topics/t/record\?[^"]*offset=2[^"]*)"`)[0], "Decoded, 4 B int32", "41 42 43 44")
+	u.lack(u.see(path+"key=other&valueas=int32"), "it is no int32") // no value is decoded
 	u.see(path+"keyas=%3Cimg+src%3Dx", "there is no format")
 	for query, want := range map[string]string{"key=42": "0:0", "key=/\\*$/": "0:0", "key=/^123e4567-/": "0:1", "where=s%3Dok": "0:1", "key=1094861636&keyas=int32": "0:2"} {
 		page := u.see(path + query)

@@ -358,6 +358,9 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 		if !q.isInTime(r) || ctx.Err() != nil { // an expression may take long for a large batch
 			return nil
 		}
+		if !survey.mayMatch(ctx, r) {
+			return nil
+		}
 		size := len(r.Key) + len(r.Value)
 		key, value := r.Key, r.Value
 		names := d.decodeAs(ctx, r, q.formats)

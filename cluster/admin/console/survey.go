@@ -1,11 +1,13 @@
 package console
 
 import (
+	"context"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 )
 
@@ -24,12 +26,28 @@ func (v *visit) newSurvey(q *recordQuery, d *decoder) *searchSurvey {
 	return s
 }
 
-// add is called with each record after it was decoded.
+// mayMatch is [recordQuery.mayMatch].
+func (s *searchSurvey) mayMatch(ctx context.Context, r *kgo.Record) bool {
+	may, isUndecoded := s.query.mayMatch(ctx, s.decoder, r)
+	s.hasUndecoded = s.hasUndecoded || isUndecoded
+	return may
+}
+
+// mayMatch reports whether a record's key and headers match, so that its value is worth decoding, and whether the
+// filter needs a key that it cannot read. It leaves the record as it is.
+func (q *recordQuery) mayMatch(ctx context.Context, d *decoder, r *kgo.Record) (may, isUndecoded bool) {
+	if q.filter.Key == nil {
+		return q.filter.MayMatch(ctx, r), false
+	}
+	alone, filter := *r, records.Filter{Key: q.filter.Key, Headers: q.filter.Headers}
+	alone.Value = nil
+	names := d.decodeAs(ctx, &alone, q.formats)
+	return filter.MayMatch(ctx, &alone) || matchesAsStored(ctx, &filter, &alone, names, r.Key, nil), q.isUndecoded(&alone, keyPart, names.key)
+}
+
+// add is called with each record that may match, after it was decoded.
 func (s *searchSurvey) add(r *kgo.Record, names recordSchemas) {
 	filter := &s.query.filter
-	if filter.Key != nil && s.query.isUndecoded(r, keyPart, names.key) {
-		s.hasUndecoded = true
-	}
 	if (filter.Value != nil || len(filter.Where) > 0) && s.query.isUndecoded(r, valuePart, names.value) {
 		s.hasUndecoded = true
 	} else {

@@ -32,36 +32,41 @@ func NewDecoder(o schemas.Options, note func(text string)) (d *Decoder, err erro
 // kind of reason it prints one note. It returns false if ctx has ended before the record was
 // decoded.
 func (s *Decoder) Decode(ctx context.Context, r *kgo.Record) bool {
-	if s == nil {
+	return s.DecodeKey(ctx, r) && s.DecodeValue(ctx, r)
+}
+
+// DecodeKey is Decode for the key alone.
+func (s *Decoder) DecodeKey(ctx context.Context, r *kgo.Record) bool {
+	return s == nil || s.decodePart(ctx, r, "key", schemas.KeySchemaHeader, &r.Key)
+}
+
+// DecodeValue is Decode for the value alone.
+func (s *Decoder) DecodeValue(ctx context.Context, r *kgo.Record) bool {
+	return s == nil || s.decodePart(ctx, r, "value", schemas.ValueSchemaHeader, &r.Value)
+}
+
+func (s *Decoder) decodePart(ctx context.Context, r *kgo.Record, name, header string, data *[]byte) bool {
+	if *data == nil {
 		return true
 	}
-	for _, part := range []struct {
-		name, header string
-		bytes        *[]byte
-	}{{"key", schemas.KeySchemaHeader, &r.Key}, {"value", schemas.ValueSchemaHeader, &r.Value}} {
-		if *part.bytes == nil {
-			continue
-		}
-		in := schemas.Part{Data: *part.bytes, Subject: r.Topic + "-" + part.name}
-		for _, h := range r.Headers {
-			if h.Key == part.header { // the last one counts, as for Confluent's Java client
-				in.SchemaHeader = h.Value
-			}
-		}
-		text, err := s.decoder.DecodePart(ctx, in)
-		s.noteWarnings(r, part.name)
-		var reason *schemas.Error
-		switch {
-		case err == nil:
-			*part.bytes = text
-		case !errors.As(err, &reason):
-			return false
-		case part.name == "key" && reason.Reason == schemas.NoSchemaID: // most programs write plain keys
-		default:
-			s.noteOnce(reason.Reason, fmt.Sprintf("%s-%d: the %s at offset %d is printed as it is: %v. Others like it are not reported", r.Topic, r.Partition, part.name, r.Offset, err))
+	in := schemas.Part{Data: *data, Subject: r.Topic + "-" + name}
+	for _, h := range r.Headers {
+		if h.Key == header { // the last one counts, as for Confluent's Java client
+			in.SchemaHeader = h.Value
 		}
 	}
-	return true
+	text, err := s.decoder.DecodePart(ctx, in)
+	s.noteWarnings(r, name)
+	if err == nil {
+		*data = text
+		return true
+	}
+	reason, ok := errors.AsType[*schemas.Error](err)
+	isPlainKey := ok && name == "key" && reason.Reason == schemas.NoSchemaID // as most programs write
+	if ok && !isPlainKey && !s.noted[reason.Reason] {
+		s.noteOnce(reason.Reason, fmt.Sprintf("%s-%d: the %s at offset %d is printed as it is: %v. Others like it are not reported", r.Topic, r.Partition, name, r.Offset, err))
+	}
+	return ok
 }
 
 // noteWarnings prints a note for each new kind of warning about the key or value of a record.

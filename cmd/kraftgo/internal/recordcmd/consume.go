@@ -159,6 +159,7 @@ type consumeRun struct {
 }
 
 func consume(c *cli.Context) error {
+	defer raiseHeapFloor()()
 	if err := checkShareFlags(c); err != nil {
 		return err
 	}
@@ -590,12 +591,14 @@ func (r *consumeRun) pass(ctx context.Context, fetches kgo.Fetches) (committable
 		if r.ends != nil && !r.ends.noteRecord(record) {
 			continue
 		}
-		isControl := record.Attrs.IsControl()
-		if !isControl && !r.schemas.Decode(ctx, record) {
+		matches, ok := r.choose(ctx, record)
+		if !ok {
 			return committable, true
 		}
-		committable = append(committable, record)
-		if !isControl && r.matches(record) {
+		if r.commits {
+			committable = append(committable, record)
+		}
+		if matches {
 			r.sink.add(record)
 			r.printed++
 		}

@@ -1,6 +1,7 @@
 package recordcmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -66,13 +67,23 @@ func readWhere(c *cli.Context) (all fields.Filter, _ error) {
 	return all, nil
 }
 
-// matches reports whether a record passes the filter, and keeps track of why it may not.
-func (r *consumeRun) matches(record *kgo.Record) bool {
+// choose decodes a record as far as the filter needs, and all of it if it matches. It keeps track of why records may
+// not match. ok is false if ctx has ended before that was known.
+func (r *consumeRun) choose(ctx context.Context, record *kgo.Record) (matches, ok bool) {
+	if record.Attrs.IsControl() {
+		return false, true
+	}
+	if ok := r.schemas.DecodeKey(ctx, record); !ok || !r.filter.MayMatch(context.Background(), record) {
+		return false, ok
+	}
+	if !r.schemas.DecodeValue(ctx, record) {
+		return false, false
+	}
 	r.survey.Add(record.Value)
 	if r.noteSchemas != nil && r.schemas == nil && records.BeginsWithSchemaID(record.Value) {
 		r.noteSchemas()
 	}
-	return r.filter.Matches(record)
+	return r.filter.Matches(record), true
 }
 
 // noteSurvey says at the end of a run why --where may have missed records.

@@ -95,7 +95,10 @@ func (r *consumeRun) readRange(ctx context.Context, c *cli.Context, s *connectio
 			return err
 		}
 		fetches.EachRecord(func(record *kgo.Record) {
-			if remaining.noteRecord(record) && !record.Attrs.IsControl() && r.schemas.Decode(ctx, record) && r.matches(record) {
+			if !remaining.noteRecord(record) {
+				return
+			}
+			if matches, _ := r.choose(ctx, record); matches {
 				list := append(read[record.Topic][record.Partition], record)
 				read[record.Topic][record.Partition] = list[max(len(list)-r.lastCount, 0):]
 			}

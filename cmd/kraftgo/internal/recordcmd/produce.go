@@ -154,6 +154,7 @@ type produceRun struct {
 }
 
 func produce(c *cli.Context) error {
+	defer raiseHeapFloor()()
 	topics, err := cmdline.ReadNames(c, "topic", 1, 1)
 	if err != nil {
 		return err
