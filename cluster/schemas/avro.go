@@ -114,7 +114,7 @@ func (d *avroDecoder) decode(data []byte) ([]byte, error) {
 	case d.hasAmbiguousUnion && !d.output.unionBranches:
 		d.output.warn(HiddenBranch, "its schema has a union of types that may look the same, and the text does not say which one a value has")
 	}
-	return d.output.appendAvro(nil, value)
+	return d.output.appendAvro(make([]byte, 0, 2*len(data)+64), value)
 }
 
 // options returns what the library needs to parse a schema for this decoder.

@@ -3,7 +3,6 @@ package schemas
 import (
 	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
@@ -13,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/avro"
+
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // rawJSON is a value whose text is known.
@@ -103,24 +104,17 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 }
 
 func appendString(dst []byte, s string) []byte {
-	if !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' || r == '"' || r == '\\' }) {
-		return append(append(append(dst, '"'), s...), '"') // nothing to escape, as in most strings
-	}
-	out := bytes.NewBuffer(dst)
-	e := json.NewEncoder(out)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(s); err != nil {
-		panic(fmt.Sprintf("text does not encode: %v", err)) // the json package encodes every string
-	}
-	return bytes.TrimSuffix(out.Bytes(), []byte("\n"))
+	dst, _ = escape.AppendJSONString(dst, s)
+	return dst
 }
 
 // appendText appends a string of the data.
 func (o output) appendText(dst []byte, s string) []byte {
-	if !utf8.ValidString(s) {
+	dst, isUTF8 := escape.AppendJSONString(dst, s)
+	if !isUTF8 {
 		o.warn(AlteredValue, "it has a string that is not UTF-8, and the text has U+FFFD for the wrong bytes")
 	}
-	return appendString(dst, s)
+	return dst
 }
 
 // appendBytes appends bytes as they are if they are text, and in base64 if they are not.

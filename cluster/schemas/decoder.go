@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 const (
@@ -141,8 +142,7 @@ func (d *Decoder) DecodePart(ctx context.Context, p Part) ([]byte, error) {
 		return nil, err
 	}
 	text, err := s.decode(data)
-	var own *Error
-	if err != nil && !errors.As(err, &own) {
+	if _, isOwn := errors.AsType[*Error](err); err != nil && !isOwn {
 		err = &Error{Reason: Unfit, text: fmt.Sprintf("it does not fit schema %s", id), cause: err}
 	}
 	return text, err
@@ -191,9 +191,9 @@ func (d *Decoder) noteFailure(reason Reason) {
 
 // decodeJSON is the [decodeFunc] of JSON Schema.
 func decodeJSON(data []byte) ([]byte, error) {
-	var out bytes.Buffer
-	if err := json.Compact(&out, data); err != nil {
+	text := jsontext.Value(bytes.Clone(data))
+	if err := text.Compact(); err != nil {
 		return nil, err
 	}
-	return out.Bytes(), nil
+	return text, nil
 }

@@ -1,13 +1,12 @@
 package schemas
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
@@ -33,24 +32,28 @@ func newProtobufDecoder(ctx context.Context, text string, needed []source, o out
 		return nil, err
 	}
 	files := &protoregistry.Files{}
-	if err := registerFile(files, file); err != nil {
+	if file, err = registerFile(files, file); err != nil {
 		return nil, err
 	}
 	d := &protobufDecoder{file: file, types: dynamicpb.NewTypes(files), sizes: map[protoreflect.MessageDescriptor]int{}, implicitEntries: sources.implicitEntries, output: o}
 	return d.decode, nil
 }
 
-// registerFile adds a file and all its imports to files, where the Protobuf library looks up types.
-func registerFile(files *protoregistry.Files, file protoreflect.FileDescriptor) error {
-	if _, err := files.FindFileByPath(file.Path()); err == nil {
-		return nil
+// registerFile adds a file and all its imports to files, where the Protobuf library looks up types. It returns the
+// library's own form of the file, since the compiler's resolves a field's features anew for each value.
+func registerFile(files *protoregistry.Files, file protoreflect.FileDescriptor) (protoreflect.FileDescriptor, error) {
+	if known, err := files.FindFileByPath(file.Path()); err == nil {
+		return known, nil
 	}
 	for i := range file.Imports().Len() {
-		if err := registerFile(files, file.Imports().Get(i).FileDescriptor); err != nil {
-			return err
+		if _, err := registerFile(files, file.Imports().Get(i).FileDescriptor); err != nil {
+			return nil, err
 		}
 	}
-	return files.RegisterFile(file)
+	if own, err := protodesc.NewFile(protodesc.ToFileDescriptorProto(file), files); err == nil { // the library is stricter
+		file = own
+	}
+	return file, files.RegisterFile(file)
 }
 
 // decode is a [decodeFunc].
@@ -80,9 +83,7 @@ func (d *protobufDecoder) decode(data []byte) ([]byte, error) {
 		}
 		d.output.warn(IrregularValue, "it has a value for which Protobuf's JSON has no text, such as a Timestamp out of range or an Any of an unknown type. That value is printed as its plain fields")
 	}
-	var out bytes.Buffer // the library puts blanks into the text at random
-	err = json.Compact(&out, text)
-	return out.Bytes(), err
+	return decodeJSON(text) // the library puts blanks into the text at random
 }
 
 // unmarshalAt returns data as the message at a path. The serializers do not agree on paths: that for

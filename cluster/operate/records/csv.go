@@ -34,6 +34,7 @@ type csvRows struct {
 	note          func(string)
 	notedSkip     bool
 	notedEmptyKey bool
+	value         []byte // of the last row; its memory is used again
 }
 
 type csvColumn struct {
@@ -100,7 +101,7 @@ func (r *csvRows) setColumns(header []csvField) (err error) {
 		case c.name != "" && slices.ContainsFunc(r.columns, func(other csvColumn) bool { return other.name == c.name }):
 			return fmt.Errorf("two columns are called %q", c.name)
 		}
-		if c.nameJSON, err = quoteJSON(c.name); err != nil {
+		if c.nameJSON, err = appendQuoted(nil, c.name); err != nil {
 			return fmt.Errorf("the name of column %d: %w", i+1, err)
 		}
 		if r.columns = append(r.columns, c); c.isUnnamed {
@@ -175,7 +176,7 @@ func (r *csvRows) next(out *kgo.Record, null []byte, encoder *Encoder) error {
 	if slices.ContainsFunc(r.columns, func(c csvColumn) bool { return c.name == protobuf.MessageMember }) {
 		encoder = nil // each row names its own message, so a column has no one type
 	}
-	value := []byte{'{'}
+	value := append(r.value[:0], '{')
 	for i, field := range row {
 		c, text := r.columns[i], field.text
 		if r.isPadded {
@@ -206,21 +207,20 @@ func (r *csvRows) next(out *kgo.Record, null []byte, encoder *Encoder) error {
 			}
 			value = append(value, text...)
 		default:
-			cell, err := cellJSON(encoder, c.name, text)
-			if err != nil {
+			if value, err = appendCell(value, encoder, c.name, text); err != nil {
 				return fmt.Errorf("line %d: column %s: %w", r.rows.line, c.name, err)
 			}
-			value = append(value, cell...)
 		}
 	}
-	out.Value = append(value, '}')
+	r.value = append(value, '}')
+	out.Value = bytes.Clone(r.value)
 	return nil
 }
 
-// quoteJSON returns a text as a JSON string.
-func quoteJSON(text string) ([]byte, error) {
-	out, notText := BytesJSON([]byte(text))
-	if notText != nil {
+// appendQuoted appends a text as a JSON string.
+func appendQuoted(dst []byte, text string) ([]byte, error) {
+	out, isUTF8 := escape.AppendJSONString(dst, text)
+	if !isUTF8 {
 		return nil, errors.New("it is not UTF-8: save the input as UTF-8")
 	}
 	return out, nil

@@ -42,6 +42,9 @@ type csvScanner struct {
 	rowBytes  int // read of the present row
 	// endsWithLF says that the first line ended with LF or CR LF. A CR alone is then text.
 	endsWithLF, hasLineEnd bool
+
+	text  []byte // of the last field; its memory is used again
+	width int    // the number of fields in the last row
 }
 
 // csvSyntaxError is an error in the text, and not in reading it.
@@ -90,8 +93,22 @@ func (s *csvScanner) endsLine(b byte) bool {
 	return true
 }
 
+// appendPlain appends the next bytes, as far as they are buffered, within the limit, and mean nothing to CSV.
+func (s *csvScanner) appendPlain(text []byte) []byte {
+	next, _ := s.in.Peek(max(min(s.in.Buffered(), s.limit-s.rowBytes), 0))
+	n := 0
+	for n < len(next) && next[n] != s.separator && next[n] != '"' && next[n] != '\n' && next[n] != '\r' {
+		n++
+	}
+	s.rowBytes += n
+	text = append(text, next[:n]...)
+	_, _ = s.in.Discard(n) // they are buffered
+	return text
+}
+
 // row returns the next row, or io.EOF. It skips lines without any character.
 func (s *csvScanner) row() (row []csvField, err error) {
+	row = make([]csvField, 0, s.width)
 	for {
 		if len(row) == 0 {
 			s.line, s.rowBytes = s.linesRead+1, 0
@@ -107,6 +124,7 @@ func (s *csvScanner) row() (row []csvField, err error) {
 			continue
 		}
 		if row = append(row, field); isLast {
+			s.width = len(row)
 			return row, nil
 		}
 	}
@@ -115,12 +133,12 @@ func (s *csvScanner) row() (row []csvField, err error) {
 // field reads a field with the separator or line end after it. At the end of the input it returns
 // the field and io.EOF. Blanks may stand around quotation marks.
 func (s *csvScanner) field() (field csvField, isLast bool, err error) {
-	var text []byte
+	text := s.text[:0]
 	for {
 		b, err := s.readByte()
 		switch {
 		case err != nil || b == s.separator || s.endsLine(b):
-			field.text = string(text)
+			field.text, s.text = string(text), text
 			return field, err != nil || b != s.separator, err
 		case field.isQuoted && (b == ' ' || b == '\t'):
 		case field.isQuoted || b == '"' && len(bytes.Trim(text, " \t")) > 0:
@@ -132,13 +150,14 @@ func (s *csvScanner) field() (field csvField, isLast bool, err error) {
 			field.isQuoted = true
 		default:
 			field.hasBlankBefore = field.hasBlankBefore || len(text) == 0 && (b == ' ' || b == '\t')
-			text = append(text, b)
+			text = s.appendPlain(append(text, b))
 		}
 	}
 }
 
 // quotedText reads up to and including the closing quotation mark.
-func (s *csvScanner) quotedText() (text []byte, err error) {
+func (s *csvScanner) quotedText() ([]byte, error) {
+	text := s.text[:0]
 	for {
 		b, err := s.readByte()
 		switch {
@@ -151,7 +170,7 @@ func (s *csvScanner) quotedText() (text []byte, err error) {
 		case b == '\n':
 			s.linesRead++
 		}
-		text = append(text, b)
+		text = s.appendPlain(append(text, b))
 	}
 }
 

@@ -8,15 +8,15 @@ import (
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
-// cellJSON returns the JSON for a field of CSV. That is a string, unless the schema for values
+// appendCell appends the JSON for a field of CSV. That is a string, unless the schema for values
 // wants another type in that column. So a postal code such as 01067 keeps its zero. encoder may be nil.
-func cellJSON(encoder *Encoder, column, text string) ([]byte, error) {
-	quoted, err := quoteJSON(text)
+func appendCell(dst []byte, encoder *Encoder, column, text string) ([]byte, error) {
+	quoted, err := appendQuoted(dst, text)
 	if err != nil || encoder == nil || encoder.Value == nil {
 		return quoted, err
 	}
 	e := encoder.Value
-	if e.parsed.CheckColumn(e.message, column, quoted) == nil {
+	if e.parsed.CheckColumn(e.message, column, quoted[len(dst):]) == nil {
 		return quoted, nil
 	}
 	literal := strings.TrimSpace(text)
@@ -32,5 +32,5 @@ func cellJSON(encoder *Encoder, column, text string) ([]byte, error) {
 	if err := e.parsed.CheckColumn(e.message, column, []byte(literal)); err != nil {
 		return nil, fmt.Errorf("%.40q does not fit version %d of subject %s: %s", text, e.version.Number, escape.Name(e.version.Subject), escape.Line(err.Error()))
 	}
-	return []byte(literal), nil
+	return append(dst, literal...), nil
 }

@@ -2,13 +2,14 @@ package records
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // Format appends the text of a record to dst.
@@ -87,41 +88,53 @@ var formatFields = map[string]Format{
 	},
 }
 
-// appendJSON appends a record as one line, from which 'kraftgo produce --input json' reads the same
-// record.
+// appendJSON appends a record as one line, which is a [JSONRecord]. 'kraftgo produce --input json' reads the same
+// record from it. An encoder would scan each key and value a second time.
 func appendJSON(dst []byte, r *kgo.Record) []byte {
-	line := JSONRecord{Topic: r.Topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: strconv.AppendInt(nil, r.Timestamp.UnixMilli(), 10)}
-	line.Key, line.KeyBase64 = BytesJSON(r.Key)
-	line.Value, line.ValueBase64 = BytesJSON(r.Value)
+	if dst = append(dst, '{'); r.Topic != "" {
+		dst, _ = escape.AppendJSONString(append(dst, `"topic":`...), r.Topic)
+		dst = append(dst, ',')
+	}
+	dst = strconv.AppendInt(append(dst, `"partition":`...), int64(r.Partition), 10)
+	dst = strconv.AppendInt(append(dst, `,"offset":`...), r.Offset, 10)
+	dst = strconv.AppendInt(append(dst, `,"timestamp":`...), r.Timestamp.UnixMilli(), 10)
+	dst = appendBytesField(appendBytesField(dst, "key", r.Key), "value", r.Value)
+	before := `,"headers":[`
 	for _, h := range r.Headers {
-		header := JSONHeader{Key: h.Key}
-		header.Value, header.ValueBase64 = BytesJSON(h.Value)
-		line.Headers = append(line.Headers, header)
+		dst, _ = escape.AppendJSONString(append(append(dst, before...), `{"key":`...), h.Key)
+		dst, before = append(appendBytesField(dst, "value", h.Value), '}'), ","
 	}
-	text := &strings.Builder{}
-	e := json.NewEncoder(text)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(line); err != nil {
-		panic(fmt.Sprintf("a record does not encode: %v", err))
+	if len(r.Headers) > 0 {
+		dst = append(dst, ']')
 	}
-	return append(dst, text.String()...)
+	return append(dst, "}\n"...)
+}
+
+// appendBytesField appends a comma, and what [BytesJSON] returns under its name.
+func appendBytesField(dst []byte, name string, b []byte) []byte {
+	dst = append(append(dst, `,"`...), name...)
+	if text, ok := appendText(append(dst, `":`...), b); ok {
+		return text
+	}
+	return append(base64.StdEncoding.AppendEncode(append(dst, `Base64":"`...), b), '"')
+}
+
+// appendText appends b as a string, or null if it is nil. It returns false if b is not UTF-8.
+func appendText(dst, b []byte) ([]byte, bool) {
+	if b == nil {
+		return append(dst, "null"...), true
+	}
+	if !utf8.Valid(b) { // this ends at the first wrong byte
+		return dst, false
+	}
+	return escape.AppendJSONString(dst, b)
 }
 
 // BytesJSON returns b as JSON: a string, or null if b is nil. If b is not UTF-8, it instead returns
 // nil, and b in base64.
 func BytesJSON(b []byte) (JSONValue, *string) {
-	if b == nil {
-		return JSONValue("null"), nil
+	if text, ok := appendText(nil, b); ok {
+		return text, nil
 	}
-	if !utf8.Valid(b) {
-		coded := base64.StdEncoding.EncodeToString(b)
-		return nil, &coded
-	}
-	text := &strings.Builder{}
-	e := json.NewEncoder(text)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(string(b)); err != nil {
-		panic(fmt.Sprintf("text does not encode: %v", err))
-	}
-	return JSONValue(strings.TrimSuffix(text.String(), "\n")), nil
+	return nil, new(base64.StdEncoding.EncodeToString(b))
 }

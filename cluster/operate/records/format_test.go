@@ -1,6 +1,8 @@
 package records
 
 import (
+	"encoding/json"
+	"fmt"
 	"testing"
 	"time"
 
@@ -29,6 +31,27 @@ func TestRecordFormats(t *testing.T) {
 	for _, text := range []string{"", "plain", "%", "%v\\", "%x", `\q`} {
 		if _, err := ParseFormat(text); err == nil {
 			t.Errorf("%q was accepted as a format, want an error", text)
+		}
+	}
+}
+
+// The format writes by hand what JSONRecord declares.
+func TestJSONFormatIsAJSONRecord(t *testing.T) {
+	for _, r := range []*kgo.Record{
+		{},
+		{Topic: "t", Partition: 1, Offset: 2, Key: []byte{}, Value: []byte("a\"\n"), Headers: []kgo.RecordHeader{{Key: "h"}, {Key: "i", Value: []byte{0xff}}}},
+		{Key: []byte{0xff}, Value: []byte{0xfe}},
+	} {
+		line := JSONRecord{Topic: r.Topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: fmt.Append(nil, r.Timestamp.UnixMilli())}
+		line.Key, line.KeyBase64 = BytesJSON(r.Key)
+		line.Value, line.ValueBase64 = BytesJSON(r.Value)
+		for _, h := range r.Headers {
+			header := JSONHeader{Key: h.Key}
+			header.Value, header.ValueBase64 = BytesJSON(h.Value)
+			line.Headers = append(line.Headers, header)
+		}
+		if want, err := json.Marshal(line); string(appendJSON(nil, r)) != string(want)+"\n" {
+			t.Errorf("got %s, want %s (%v)", appendJSON(nil, r), want, err)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,8 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -43,10 +44,12 @@ type JSONHeader struct {
 // of other types, the json package uses the last value without an error.
 type JSONValue []byte
 
+var errFieldTwice = errors.New("the object has a field twice")
+
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *JSONValue) UnmarshalJSON(text []byte) error {
 	if *o != nil {
-		return errors.New("the object has a field twice")
+		return errFieldTwice
 	}
 	*o = append(JSONValue{}, text...)
 	return nil
@@ -54,6 +57,9 @@ func (o *JSONValue) UnmarshalJSON(text []byte) error {
 
 // MarshalJSON implements json.Marshaler.
 func (o JSONValue) MarshalJSON() ([]byte, error) { return o, nil }
+
+// lineOptions leave a value that is no string as it is, with half surrogate pairs and names that it has twice.
+var lineOptions = json.JoinOptions(json.RejectUnknownMembers(true), json.MatchCaseInsensitiveNames(true), jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
 
 // readJSON sets the fields of out from a line. A key, a partition or a timestamp that is not in the
 // line stays as it is in out. If the line has no value, the value of out becomes nil. Headers are
@@ -63,9 +69,9 @@ func (r *Reader) readJSON(out *kgo.Record, line []byte) error {
 		return notUTF8(line)
 	}
 	var in JSONRecord
-	d := json.NewDecoder(bytes.NewReader(line))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&in); err != nil {
+	d := &r.decoder
+	d.Reset(bytes.NewBuffer(line), lineOptions)
+	if err := json.UnmarshalDecode(d, &in); err != nil {
 		return fmt.Errorf("not a record in JSON: %w", explainRecordError(line, err))
 	}
 	if len(bytes.TrimSpace(line[d.InputOffset():])) > 0 {
@@ -125,14 +131,11 @@ func jsonBytes(name string, text JSONValue, coded *string) ([]byte, error) {
 	case len(text) == 0 || string(text) == "null":
 		return nil, nil
 	case text[0] == '"':
-		var s string
-		if err := json.Unmarshal(text, &s); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		if strings.ContainsRune(s, utf8.RuneError) && hasHalfPair(text) {
+		out, err := jsontext.AppendUnquote(make([]byte, 0, len(text)), text)
+		if err != nil { // the decoder has found all other faults
 			return nil, fmt.Errorf("%s: %w", name, errHalfPair)
 		}
-		return []byte(s), nil
+		return out, nil
 	}
 	return text, nil
 }
@@ -205,7 +208,7 @@ func hasHalfPair(text []byte) bool {
 // and what to do about it. The parameter err is the error of the json package, whose text has names
 // of Go types.
 func explainRecordError(line []byte, err error) error {
-	var kind *json.UnmarshalTypeError
+	wrong, isWellFormed := errors.AsType[*json.SemanticError](err)
 	text := bytes.TrimSpace(line)
 	switch {
 	case bytes.IndexByte(line, 0) >= 0:
@@ -214,15 +217,18 @@ func explainRecordError(line []byte, err error) error {
 		return errors.New("it is an array, and each line is to hold one object; 'jq -c .[]' writes the objects of an array on lines of their own")
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("the object does not end on its line; 'jq -c .' writes each object on one line")
-	case errors.As(err, &kind):
-		return fmt.Errorf("%s is a %s, and is to be %s", cmp.Or(kind.Field, "the line"), kind.Value, JSONKinds[kind.Type.Kind()])
+	case !isWellFormed:
+		return cmp.Or(errors.Unwrap(err), err)
+	case errors.Is(err, json.ErrUnknownName):
+		return fmt.Errorf("unknown field %q; put your own data into value or headers. 'kraftgo produce --help' has the fields of a record", wrong.JSONPointer.LastToken())
+	case errors.Is(err, errFieldTwice):
+		return errFieldTwice
 	}
-	why, isUnknownField := JSONReason(err)
-	if isUnknownField {
-		why += "; put your own data into value or headers. 'kraftgo produce --help' has the fields of a record"
-	}
-	return errors.New(why)
+	field := strings.ReplaceAll(strings.TrimPrefix(string(wrong.JSONPointer), "/"), "/", ".")
+	return fmt.Errorf("%s is %s, and is to be %s", cmp.Or(field, "the line"), kindNames[wrong.JSONKind], JSONKinds[wrong.GoType.Kind()])
 }
+
+var kindNames = map[jsontext.Kind]string{'t': "true", 'f': "false", '"': "a string", '0': "a number", '{': "an object", '[': "an array"}
 
 // JSONReason returns the text of an error of encoding/json without the package's name. The package
 // has no type for the error about an unknown field.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
@@ -28,6 +29,8 @@ type Reader struct {
 	limit int          // of a line, in bytes
 	line  int64        // the number of the last line that was read; the first is 1
 	Note  func(string) // prints a note for the user
+
+	decoder jsontext.Decoder // of a JSON line; its memory is used again
 
 	csv       *csvRows           // reads the lines instead; nil: the input is no CSV
 	JSON      bool               // lines are JSON objects; false: they are raw

@@ -3,7 +3,6 @@ package records
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -172,6 +171,13 @@ func TestNoInputIsMisread(t *testing.T) {
 		{"an object over several lines", "{\n  \"key\": \"k\"\n}\n", json, "", "jq -c"},
 		{"an array", "[{\"key\":\"k\"}]\n", json, "", "jq -c .[]"},
 		{"a field that is there twice", `{"value":"v","value":"w"}`, json, "", "twice"},
+		{"an unknown field", `{"price": 1}`, json, "", `unknown field "price"; put your own data into value or headers`},
+		{"names with capitals", `{"Key":"k","VALUE":"v"}`, json, "k=v", ""},
+		{"a value with a field twice, and half a pair", `{"value":{"a":1,"a":"\ud83d"}}`, json, `={"a":1,"a":"\ud83d"}`, ""},
+		{"a header without quotes", `{"headers":[{"key":1}]}`, json, "", "headers.0.key is a number, and is to be a string"},
+		{"a line that is no object", `7`, json, "", "the line is a number, and is to be an object"},
+		{"a partition with a fraction", `{"partition":1.5}`, json, "", "partition is a number, and is to be a whole number"},
+		{"single quotes", `{'value':1}`, json, "", "invalid character"},
 		{"a brace too many", `{"value":"v"}}`, json, "", "more follows"},
 		{"a partition in quotes", `{"partition":"1"}`, json, "", "partition is a string, and is to be a whole number"},
 		{"a time in seconds", `{"value":"v","timestamp":1797800000}`, json, "", "1797800000000"},
@@ -188,17 +194,6 @@ func TestNoInputIsMisread(t *testing.T) {
 		if strings.Contains(text, "Go ") || strings.Contains(text, "main.") {
 			t.Errorf("%s: got %s, want a text without the names of Go types", c.name, text)
 		}
-	}
-}
-
-// This test fails if encoding/json changes the words that JSONReason looks for.
-func TestAnUnknownFieldGetsAdvice(t *testing.T) {
-	const line = `{"price": 1}`
-	decoder := json.NewDecoder(strings.NewReader(line))
-	decoder.DisallowUnknownFields()
-	const want = `unknown field "price"; put your own data into value or headers`
-	if err := explainRecordError([]byte(line), decoder.Decode(&struct{}{})); !strings.HasPrefix(err.Error(), want) {
-		t.Errorf("got %q, want it to begin with %q", err, want)
 	}
 }
 
