@@ -53,15 +53,19 @@ func addShareSummary(c *content, d operate.GroupDescription) {
 }
 
 func sharePartitions(_ context.Context, d operate.GroupDescription) (*content, error) {
-	t := newTable("The group has no partitions that you may see.", "Topic", "#Partition", "#Start", "#End", "#Lag", "#Waiting", "#In flight", "#Dead", "#Behind", "")
+	t := newTable("The group has no partitions that you may see.", "Topic", "#Partition", "#Start", "#End", "#Lag", "#Waiting", "#In flight", "#Dead", "#Behind", "Oldest held", "")
 	for _, p := range d.Offsets {
-		var next cell
+		var held, next cell
+		if p.Holders != nil && len(*p.Holders) > 0 {
+			h := (*p.Holders)[0]
+			held.Text = "offset " + itoa(int64(h.First)) + ", by " + operate.HolderName(h.Member)
+		}
 		if p.Lag != nil && *p.Lag > 0 {
 			next = links(link{Text: "From the start offset", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))},
 				link{Text: "Skip or retry a record", URL: changeURL("skip", "group", d.Group, "topic", p.Topic, "partition", itoa(p.Partition), "queue", "1")})
 		}
 		row := []cell{topicCell(p.Topic), plainNumber(p.Partition), optional(p.Committed, plainNumber), optional(p.End, plainNumber), optional(p.Lag, count)}
-		t.add(slices.Concat(row, shareCells(p.Share), []cell{optional(p.BehindMillis, age), next})...)
+		t.add(slices.Concat(row, shareCells(p.Share), []cell{optional(p.BehindMillis, age), held, next})...)
 	}
 	return &content{Table: t}, nil
 }
