@@ -15,36 +15,39 @@ import (
 // maxProducerClockLead is by how much a record's timestamp may be later than that of its dead letter.
 const maxProducerClockLead = time.Minute
 
-// EachDeadRecord is [Client.EachDeadLetter], but reads the records that were not copied from their
-// origins. So each letter has either Record or Unsendable.
-//
-// Any client that may write to the dead letter topic can make up a letter. So that this does not
-// disclose other topics, origins are read only in the group's own topics and in those of trusted.
+// EachDeadRecord is [Client.EachDeadLetter] for the letters that Key chooses, but reads the records that were not copied from their
+// origins. So each letter has either Record or Unsendable. See [Client.NewOrigins] for trusted.
 func (c *Client) EachDeadRecord(ctx context.Context, d DeadLetters, trusted []string, visit func(DeadLetter) bool) error {
 	if d.Read == nil {
 		d.Read = c.newRecordReader()
 	}
-	o := &origins{client: c, letters: d, trusted: trusted, topics: map[string]originTopic{}, failures: map[TopicPartition]error{}}
+	o := c.NewOrigins(d, trusted...)
 	err := c.EachDeadLetter(ctx, d, func(l DeadLetter) bool {
-		if !l.IsCopied {
-			if err := o.read(ctx, &l); err != nil {
-				l.Unsendable = err.Error()
-			}
-		}
-		return ctx.Err() == nil && visit(l)
+		o.Read(ctx, &l)
+		return ctx.Err() == nil && (!d.mayMatch(ctx, &l) || visit(l))
 	})
 	return cmp.Or(err, WrapError("read the dead letters of group "+d.Group, ctx.Err()))
 }
 
-// origins reads the records that dead letters refer to. It remembers failures, so that each costs
+// NewOrigins returns a reader of origins, which uses d.Read.
+//
+// Any client that may write to the dead letter topic can make up a letter. So that this does not
+// disclose other topics, origins are read only in the group's own topics and in those of trusted.
+func (c *Client) NewOrigins(d DeadLetters, trusted ...string) *Origins {
+	return &Origins{client: c, letters: d, trusted: trusted, topics: map[string]originTopic{}, failures: map[TopicPartition]error{}}
+}
+
+// Origins reads the records that dead letters refer to. It remembers failures, so that each costs
 // its timeout only once.
-type origins struct {
-	client     *Client
-	letters    DeadLetters
-	trusted    []string
-	partitions *shareOffsets // of the group; nil: not requested yet
-	topics     map[string]originTopic
-	failures   map[TopicPartition]error
+type Origins struct {
+	client    *Client
+	letters   DeadLetters
+	trusted   []string
+	ownTopics map[string]bool // of the group; nil: not requested yet
+	ownErr    error
+	ifHidden  string // a further reason why a topic is not among them
+	topics    map[string]originTopic
+	failures  map[TopicPartition]error
 }
 
 // originTopic has the bounds of a topic's partitions. For those that are missing, err is the reason.
@@ -53,8 +56,18 @@ type originTopic struct {
 	err          error
 }
 
+// Read gives a letter without a copy its Record, or else Unsendable.
+func (o *Origins) Read(ctx context.Context, l *DeadLetter) {
+	if l.IsCopied {
+		return
+	}
+	if err := o.read(ctx, l); err != nil {
+		l.Unsendable = err.Error()
+	}
+}
+
 // read sets the letter's Record, or returns why the origin does not have it.
-func (o *origins) read(ctx context.Context, l *DeadLetter) error {
+func (o *Origins) read(ctx context.Context, l *DeadLetter) error {
 	at, offset := TopicPartition{l.Origin.Topic, l.Origin.Partition}, l.Origin.Offset
 	t, ok := o.topics[at.Topic]
 	if !ok {
@@ -85,19 +98,33 @@ func (o *origins) read(ctx context.Context, l *DeadLetter) error {
 	return nil
 }
 
-func (o *origins) lookUp(ctx context.Context, topic string) originTopic {
-	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
-	defer cancel()
-	if !slices.Contains(o.trusted, topic) {
-		if o.partitions == nil {
-			partitions, err := o.client.sharePartitions(ctx, o.letters.Group)
-			o.partitions = &shareOffsets{partitions, err}
-		}
-		if !slices.ContainsFunc(o.partitions.partitions, func(p GroupPartition) bool { return p.Topic == topic }) {
-			return originTopic{err: cmp.Or(o.partitions.err, fmt.Errorf("topic %s is deleted, or is not one of the group's topics%s; an origin there is read only to send it to that topic",
-				topic, o.client.ifRestricted(ctx, ", or this user may not read it")))}
+// checkTopic refuses a topic that is neither trusted nor one of the group's.
+func (o *Origins) checkTopic(ctx context.Context, topic string) error {
+	if slices.Contains(o.trusted, topic) {
+		return nil
+	}
+	if o.ownTopics == nil {
+		ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+		defer cancel()
+		var partitions []GroupPartition
+		partitions, o.ownErr = o.client.sharePartitions(ctx, o.letters.Group)
+		o.ownTopics, o.ifHidden = map[string]bool{}, o.client.ifRestricted(ctx, ", or this user may not read it")
+		for _, p := range partitions {
+			o.ownTopics[p.Topic] = true
 		}
 	}
+	if o.ownTopics[topic] {
+		return nil
+	}
+	return cmp.Or(o.ownErr, fmt.Errorf("topic %s is deleted, or is not one of the group's topics%s; such a topic is used only if you name it as the target", topic, o.ifHidden))
+}
+
+func (o *Origins) lookUp(ctx context.Context, topic string) originTopic {
+	if err := o.checkTopic(ctx, topic); err != nil {
+		return originTopic{err: err}
+	}
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
 	starts, startErr := o.client.FindOffsets(ctx, Position{Kind: AtStart}, topic)
 	ends, err := o.client.EndOffsets(ctx, true, topic)
 	if err = cmp.Or(startErr, err); errors.Is(err, kerr.UnknownTopicOrPartition) {

@@ -21,9 +21,10 @@ const (
 
 // DeadLetterQuery says where to look for the dead letters of a share group.
 type DeadLetterQuery struct {
-	Topic       string    // "": the group's dead letter topic
-	Partitions  []int32   // of that topic; nil: all
-	From, Until *Position // nil: the start, and the end
+	Topic       string                             // "": the group's dead letter topic
+	Partitions  []int32                            // of that topic; nil: all
+	From, Until *Position                          // nil: the start, and the end
+	Key         func(context.Context, []byte) bool // chooses letters by the keys of their records; nil: all
 }
 
 // DeadLetters is a fixed part of a dead letter topic, in which the letters of one group count.
@@ -32,6 +33,17 @@ type DeadLetters struct {
 	Ranges       []OffsetRange // sorted by partition
 	Pending      string        // says how many letters are not written yet, and why; "": none
 	Read         RecordReader  // nil: one without limits for the size of records
+	// Key is that of the query. [Client.EachDeadLetter] does not apply it, since a key may be at the origin.
+	Key func(context.Context, []byte) bool
+	// SentErr says why no letter is marked as sent, although some may be.
+	SentErr error
+
+	sent sentLetters
+}
+
+// mayMatch reports whether Key chooses a letter whose origin was read. A letter whose key is lost may be a wanted one.
+func (d *DeadLetters) mayMatch(ctx context.Context, l *DeadLetter) bool {
+	return d.Key == nil || l.Record == nil || d.Key(ctx, l.Record.Key)
 }
 
 // OffsetRange has the offsets of a partition from From to before End.
@@ -60,19 +72,30 @@ type DeadLetter struct {
 	Deliveries  int         `json:"deliveries"`
 	Reason      string      `json:"reason"`
 	IsCopied    bool        `json:"copied"` // the letter has the content of the record
+	IsSent      bool        `json:"sent"`   // its record was sent again
 	// Omitted says why the broker has left the content out, although the group copies records.
 	Omitted string `json:"omitted,omitempty"`
 	// Record has the key, the value and the headers, without those that the broker has added. It is
 	// nil if they are not copied, and were not read from the origin.
 	Record *kgo.Record `json:"-"`
-	// Unsendable says why Record could not be read from the origin.
+	// Unsendable says why Record could not be read from the origin, or may not return there.
 	Unsendable string `json:"unsendable,omitempty"`
+
+	afterPrevious int64 // the group has no other letter from this offset to the letter's
+}
+
+// NotSendable says why a letter has Unsendable, in a sentence.
+func (l *DeadLetter) NotSendable() string {
+	if l.IsCopied {
+		return fmt.Sprintf("letter %s is about %s, and %s", l.RecordPlace, l.Origin, l.Unsendable)
+	}
+	return fmt.Sprintf("letter %s has no copy of %s, and %s", l.RecordPlace, l.Origin, l.Unsendable)
 }
 
 // FindDeadLetters returns the offsets that a query stands for now. Letters that are written later are
 // not in the result.
 func (c *Client) FindDeadLetters(ctx context.Context, group string, q DeadLetterQuery) (DeadLetters, error) {
-	out := DeadLetters{Group: group, Topic: q.Topic}
+	out := DeadLetters{Group: group, Topic: q.Topic, Key: q.Key}
 	if out.Topic == "" {
 		var err error
 		if out.Topic, err = c.deadLetterTopicOf(ctx, group); err != nil {
@@ -100,6 +123,7 @@ func (c *Client) FindDeadLetters(ctx context.Context, group string, q DeadLetter
 			out.Ranges = append(out.Ranges, r)
 		}
 	}
+	out.sent, out.SentErr = c.fetchSentLetters(ctx, out)
 	return out, nil
 }
 
@@ -111,8 +135,11 @@ func (c *Client) EachDeadLetter(ctx context.Context, d DeadLetters, visit func(D
 	}
 	goesOn := true
 	for _, r := range d.Ranges {
+		afterPrevious := r.From
 		err := d.Read(ctx, TopicPartition{d.Topic, r.Partition}, r.From, r.End, func(record *kgo.Record) bool {
 			if letter, ok := parseDeadLetter(record, d.Group); ok {
+				letter.afterPrevious, afterPrevious = afterPrevious, letter.Offset+1
+				letter.IsSent = d.sent != nil && d.sent.in(r.Partition).check(&letter)
 				goesOn = visit(letter)
 			}
 			return goesOn

@@ -4,26 +4,30 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // Resend says where the records of dead letters are sent again.
 type Resend struct {
-	Target   string // a topic that exists
+	Target   string // a topic that exists; "": each record returns to its own
 	IsDryRun bool
+	IsAgain  bool // letters that were sent before are sent too
 	// Partitioner chooses the partition of each key for which it returns true, also in the record's own
-	// topic. If it is nil, records keep their partition there, and Placer hashes keys in other topics.
+	// topic. If it is nil, records keep their partition there, and a KeyPlacer hashes keys in other topics.
 	Partitioner func(key []byte, partitions int) (int32, bool)
-	// Placer knows the hash of the target's keys. If it is nil, that is murmur2.
-	Placer KeyPlacer
-	// OnLetter is called for each letter that is not a duplicate, before its record is sent. It may be nil.
+	// OnTarget is called for each topic before the first record for it. It returns what knows the hash of the topic's keys.
+	// If it is nil, that is murmur2.
+	OnTarget func(topic string) KeyPlacer
+	// OnWarning gets what an operator should know, before the first record that it is about. It may be nil.
+	OnWarning func(string)
+	// OnLetter is called for each letter that is neither a duplicate nor left out as sent, before its record is sent. It may be nil.
 	OnLetter func(DeadLetter)
 }
 
@@ -40,52 +44,220 @@ type ResendResult struct {
 	Sent       int `json:"sent"`       // acknowledged; in a dry run, those that would be sent
 	Duplicates int `json:"duplicates"` // left out, since an earlier letter is about the same record
 	Unsendable int `json:"unsendable"`
+	SentBefore int `json:"sentBefore"` // left out, since an earlier call has sent them
 }
 
-// ResendDeadLetters writes the records of dead letters to a topic, with a new timestamp. The letters
-// stay, so a second call sends the same records again. After an error, the result counts the records
-// that are known to be written.
+// ResendDeadLetters writes the records of dead letters again, with a new timestamp, and notes the letters as sent
+// in their [SentLettersGroup]. After an error, the result counts the records that are known to be written.
 //
-// It writes with a second Kafka client, which gets the options of c's. These must not name a group or
+// It writes with further Kafka clients, which get the options of c's. These must not name a group or
 // a transactional id.
-func (c *Client) ResendDeadLetters(ctx context.Context, d DeadLetters, r Resend) (result ResendResult, _ error) {
+func (c *Client) ResendDeadLetters(ctx context.Context, d DeadLetters, r Resend) (ResendResult, error) {
 	if r.Target == d.Topic {
-		return result, refuse("%s has the dead letters themselves: name the topic in which the records are to be processed", d.Topic)
+		return ResendResult{}, refuse("%s has the dead letters themselves: name the topic in which the records are to be processed", d.Topic)
 	}
-	w, err := c.newLetterWriter(ctx, r.Target)
-	if err != nil {
-		return result, err
+	if d.Read == nil {
+		d.Read = c.newRecordReader()
 	}
-	defer w.producer.Close()
-	w.chosen = r.Partitioner
-	w.placer = r.Placer
-	seen := map[[sha256.Size]byte]bool{}
-	var writeErr error
-	err = c.EachDeadRecord(ctx, d, []string{r.Target}, func(l DeadLetter) bool {
-		id := l.recordID()
-		if seen[id] {
-			result.Duplicates++
-			return true
-		}
-		if seen[id] = true; r.OnLetter != nil {
-			r.OnLetter(l)
-		}
-		switch {
-		case l.Record == nil:
-			result.Unsendable++
-		case r.IsDryRun:
-			result.Sent++
-			_, writeErr = w.newRecord(l)
-		default:
-			writeErr = w.add(ctx, l)
-		}
-		return writeErr == nil
+	s := &resender{Resend: r, client: c, letters: d, origins: c.NewOrigins(d, r.Target)}
+	s.writers, s.seen, s.originTopics = map[string]*letterWriter{}, map[[sha256.Size]byte]bool{}, map[string]bool{}
+	defer s.close()
+	if err := s.open(ctx); err != nil {
+		return s.result, err
+	}
+	var takeErr error
+	err := c.EachDeadLetter(ctx, s.letters, func(l DeadLetter) bool {
+		takeErr = s.take(ctx, l)
+		return takeErr == nil
 	})
-	if err = cmp.Or(writeErr, err); err == nil {
-		err = w.flush(ctx)
+	// What comes before a refused letter is sent, so that the next call can go on behind it.
+	flushErr := s.flush(ctx)
+	return s.result, cmp.Or(takeErr, err, flushErr)
+}
+
+// A resender waits for acknowledgements after this many records or bytes.
+const (
+	maxUnflushedRecords = 1000
+	maxUnflushedBytes   = 4 << 20
+)
+
+// resender is one call of [Client.ResendDeadLetters].
+type resender struct {
+	Resend
+	client       *Client
+	committer    *kgo.Client
+	letters      DeadLetters // its sent letters include those that are not flushed
+	sent         sentLetters // only those that are acknowledged
+	origins      *Origins
+	writers      map[string]*letterWriter
+	seen         map[[sha256.Size]byte]bool
+	result       ResendResult
+	originTopics map[string]bool // of the records so far
+
+	unflushedRecords, unflushedBytes int
+}
+
+// open looks up the sent letters anew, since a preview may be old.
+func (s *resender) open(ctx context.Context) (err error) {
+	if s.sent, err = s.client.fetchSentLetters(ctx, s.letters); err != nil {
+		return err
 	}
-	result.Sent += w.written
-	return result, c.ExplainRefusedWrite(ctx, r.Target, err)
+	starts, err := s.client.FindOffsets(ctx, Position{Kind: AtStart}, s.letters.Topic)
+	if err != nil {
+		return err
+	}
+	for partition, start := range starts[s.letters.Topic] {
+		s.sent.in(partition).addRun(0, start)
+	}
+	if s.letters.sent = s.sent.clone(); s.IsDryRun {
+		return nil
+	}
+	if s.committer, err = s.client.newSentLettersClient(); err != nil {
+		return err
+	}
+	return s.commit(ctx) // a missing right shows before any record is sent
+}
+
+func (s *resender) close() {
+	for _, w := range s.writers {
+		w.producer.Close()
+	}
+	if s.committer != nil {
+		s.committer.Close()
+	}
+}
+
+// take handles the next letter.
+func (s *resender) take(ctx context.Context, l DeadLetter) error {
+	isLeftOut := s.sent.in(l.Partition).check(&l) && !s.IsAgain
+	if !isLeftOut || s.letters.Key != nil {
+		s.origins.Read(ctx, &l)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return WrapError("read the dead letters of group "+s.letters.Group, ctx.Err())
+	case !s.letters.mayMatch(ctx, &l):
+		return nil
+	case isLeftOut:
+		s.result.SentBefore++
+		s.letters.sent.in(l.Partition).add(&l) // closes the gap before a letter that was sent alone
+		s.sent.in(l.Partition).add(&l)
+		return nil
+	}
+	// Any client that may write to the dead letter topic can make up a letter, and so choose its topic.
+	if s.Target == "" && l.Record != nil {
+		if err := s.origins.checkTopic(ctx, l.Origin.Topic); err != nil {
+			l.Record, l.Unsendable = nil, err.Error()
+		}
+	}
+	id := l.recordID()
+	isDuplicate := s.seen[id]
+	if s.seen[id] = true; !isDuplicate && s.OnLetter != nil {
+		s.OnLetter(l)
+	}
+	if l.Record != nil {
+		if err := s.plan(&l); err != nil {
+			return err
+		}
+	}
+	switch {
+	case isDuplicate:
+		if s.result.Duplicates++; l.Record != nil {
+			s.sent.in(l.Partition).add(&l) // if the first letter fails, that one stays unsent
+		}
+	case l.Record == nil:
+		s.result.Unsendable++
+	default:
+		return s.send(ctx, l)
+	}
+	return nil
+}
+
+// plan refuses a letter that could not be noted as sent.
+func (s *resender) plan(l *DeadLetter) error {
+	o := s.letters.sent.in(l.Partition)
+	runs := len(o.runs)
+	if o.add(l); len(o.runs) <= runs || s.IsAgain || !o.isFull() {
+		return nil
+	}
+	return refuse("letter %s cannot be noted as sent, since sent and unsent letters alternate %d times in its partition. Send the others too, "+
+		"or remove them with 'kraftgo topic trim'. With --again --partition %d --from offset:%d, the rest is sent without a note", l.RecordPlace, runs, l.Partition, l.Offset)
+}
+
+func (s *resender) send(ctx context.Context, l DeadLetter) (err error) {
+	topic := cmp.Or(s.Target, l.Origin.Topic)
+	w := s.writers[topic]
+	if w == nil {
+		if w, err = s.client.newLetterWriter(ctx, topic); err != nil {
+			return err
+		}
+		if s.writers[topic], w.chosen = w, s.Partitioner; s.OnTarget != nil {
+			w.placer = s.OnTarget(topic)
+		}
+	}
+	s.warn(ctx, l.Origin.Topic, topic)
+	r, err := w.newRecord(l)
+	if err != nil {
+		return err
+	}
+	if s.IsDryRun {
+		s.result.Sent++
+		return nil
+	}
+	w.unflushed = append(w.unflushed, letterRecord{r, &l})
+	s.unflushedRecords++
+	s.unflushedBytes += len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		s.unflushedBytes += len(h.Key) + len(h.Value)
+	}
+	if s.unflushedRecords < maxUnflushedRecords && s.unflushedBytes < maxUnflushedBytes {
+		return nil
+	}
+	return s.flush(ctx)
+}
+
+// warn is called for each record, with the topics from which it comes and to which it goes.
+func (s *resender) warn(ctx context.Context, origin, target string) {
+	if s.OnWarning == nil || s.originTopics[origin] {
+		return
+	}
+	s.originTopics[origin] = true
+	switch {
+	case s.Target == "" || len(s.originTopics) == 1:
+		for _, warning := range s.client.ResendWarnings(ctx, s.letters.Group, target) {
+			s.OnWarning(warning)
+		}
+	case len(s.originTopics) == 2:
+		s.OnWarning("the records of several topics are mixed in " + target + "; without a target, each returns to its own")
+	}
+}
+
+// flush writes the records, and then notes the letters of the acknowledged ones. A crash between the two repeats
+// records, and loses none.
+func (s *resender) flush(ctx context.Context) (err error) {
+	if s.IsDryRun {
+		return nil
+	}
+	for topic, w := range s.writers {
+		written, writeErr := w.flush(ctx)
+		for _, l := range written {
+			s.sent.in(l.Partition).add(l)
+		}
+		s.result.Sent += len(written)
+		err = cmp.Or(err, s.client.ExplainRefusedWrite(ctx, topic, writeErr))
+	}
+	s.unflushedRecords, s.unflushedBytes = 0, 0
+	if commitErr := s.commit(ctx); commitErr != nil {
+		return errors.Join(err, fmt.Errorf("%w; the next run sends up to %s again", commitErr, plural.Count(min(s.result.Sent, maxUnflushedRecords), "record")))
+	}
+	return err
+}
+
+// commit also works after an interrupt, which must not make the next call repeat records.
+func (s *resender) commit(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), RequestTimeout)
+	defer cancel()
+	return commitSentLetters(ctx, s.committer, s.letters, s.sent)
 }
 
 // recordID is the same for two letters about one record. There are two if the record has died again
@@ -101,116 +273,6 @@ func (l *DeadLetter) recordID() (id [sha256.Size]byte) {
 	}
 	h.Sum(id[:0])
 	return id
-}
-
-// A letterWriter waits for acknowledgements after this many records or bytes.
-const (
-	maxUnflushedRecords = 1000
-	maxUnflushedBytes   = 4 << 20
-)
-
-// letterWriter writes records to one topic.
-type letterWriter struct {
-	producer   *kgo.Client
-	limit      *producing.Limit
-	topic      string
-	partitions int
-	byKey      kgo.TopicPartitioner
-	chosen     func(key []byte, partitions int) (int32, bool) // [Resend.Partitioner]
-	placer     KeyPlacer                                      // [Resend.Placer]
-	unflushed  []letterRecord
-	bytes      int // of unflushed
-	written    int
-}
-
-// letterRecord is a record to write, and the place of its letter, by which a user can leave it out.
-type letterRecord struct {
-	*kgo.Record
-	letter RecordPlace
-}
-
-// newLetterWriter returns a writer with a client of its own, whose end also ends the attempts to write.
-func (c *Client) newLetterWriter(ctx context.Context, topic string) (*letterWriter, error) {
-	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
-	defer cancel()
-	detail, err := c.Topic(ctx, topic)
-	if err != nil {
-		return nil, err
-	}
-	limit := producing.FindLimit(ctx, c.kafka, topic)
-	options := append(producing.WatchResponses(c.kafka, limit.NoteResponse), limit.Option(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	producer, err := kgo.NewClient(slices.Concat(c.kafka.Opts(), options)...)
-	return &letterWriter{producer: producer, limit: limit, topic: topic, partitions: len(detail.Partitions), byKey: kgo.StickyKeyPartitioner(nil).ForTopic(topic)}, err
-}
-
-// newRecord returns the record to write for a letter, with its partition.
-func (w *letterWriter) newRecord(l DeadLetter) (*kgo.Record, error) {
-	origin := l.Record
-	r := &kgo.Record{Topic: w.topic, Partition: -1, Key: origin.Key, Value: origin.Value, Headers: origin.Headers}
-	isHome := origin.Topic == w.topic && int(origin.Partition) < w.partitions
-	hashed, isHashed := int32(0), false
-	switch {
-	case w.chosen != nil:
-		hashed, isHashed = w.chosen(r.Key, w.partitions)
-	case isHome || r.Key == nil:
-	case w.placer != nil:
-		if err := w.placer.Check(r); err != nil {
-			return nil, refuse("letter %s: %w", l.RecordPlace, err)
-		}
-		hashed, isHashed = w.placer.Partition(r.Key, w.partitions)
-	default:
-		hashed, isHashed = int32(w.byKey.Partition(r, w.partitions)), true
-	}
-	switch {
-	case isHashed:
-		r.Partition = hashed
-	case isHome:
-		r.Partition = origin.Partition
-	default:
-		r.Partition = int32((w.written + len(w.unflushed)) % w.partitions)
-	}
-	return r, nil
-}
-
-// add takes the Record of a letter.
-func (w *letterWriter) add(ctx context.Context, l DeadLetter) error {
-	r, err := w.newRecord(l)
-	if err != nil {
-		return err
-	}
-	w.unflushed, w.bytes = append(w.unflushed, letterRecord{r, l.RecordPlace}), w.bytes+len(r.Key)+len(r.Value)
-	for _, h := range r.Headers {
-		w.bytes += len(h.Key) + len(h.Value)
-	}
-	if len(w.unflushed) < maxUnflushedRecords && w.bytes < maxUnflushedBytes {
-		return nil
-	}
-	return w.flush(ctx)
-}
-
-// flush sends the added records, and waits for their acknowledgements.
-func (w *letterWriter) flush(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
-	defer cancel()
-	var mu sync.Mutex // guards written and failure, also after a timeout
-	var written int
-	var failure error
-	for _, r := range w.unflushed {
-		w.producer.Produce(ctx, r.Record, func(_ *kgo.Record, err error) {
-			mu.Lock()
-			defer mu.Unlock()
-			if err == nil {
-				written++
-			} else if failure == nil {
-				failure = w.limit.Explain("the record of letter "+r.letter.String(), r.Record, err)
-			}
-		})
-	}
-	err := w.producer.Flush(ctx)
-	mu.Lock()
-	defer mu.Unlock()
-	w.unflushed, w.bytes, w.written = nil, 0, w.written+written
-	return WrapError("write to "+w.topic, cmp.Or(failure, err))
 }
 
 // ResendWarnings returns what an operator should know before the dead letters of a group are sent to

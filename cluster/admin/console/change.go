@@ -47,7 +47,7 @@ var changeKinds = map[string]changeKind{
 	"delete-offsets":  {"Groups", "Delete offsets of", "group", deleteOffsetsFields, planDeleteOffsets, "delete group GROUP; read topic TOPIC"},
 	"kick":            {"Groups", "Remove members from", "group", nil, planKick, "read group GROUP"},
 	"delete-group":    {"Groups", "Delete group", "group", nil, planDeleteGroup, "delete group GROUP"},
-	"resend":          {"Groups", "Resend the dead letters of", "group", resendFields, planResend, "describe,describe-configs group GROUP; read topic LETTERS; read topic ORIGIN; write topic TARGET"},
+	"resend":          {"Groups", "Resend the dead letters of", "group", resendFields, planResend, "describe,describe-configs group GROUP; read topic LETTERS; read topic ORIGIN; write topic TARGET; read group SENT"},
 	"alter-group":     {"Groups", "Change a setting of", "group", settingFields, planSetting, "alter-configs group GROUP"},
 	"alter-broker":    {"Brokers", "Change a setting of broker", "broker", settingFields, planSetting, "alter-configs cluster"},
 	"drain":           {"Brokers", "Drain broker", "broker", nil, planDrain, "alter,alter-configs cluster; describe topic *"},

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/scan"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 const (
@@ -22,6 +24,8 @@ const (
 	maxListedOffsets = 5000
 	// maxResentLetters is how many letters one change takes. It must end within operate.RequestTimeout.
 	maxResentLetters = 1000
+	// maxOriginTime is how long the page reads the records that their letters have no copy of.
+	maxOriginTime = 3 * time.Second
 )
 
 func deadLettersURL(group string) string { return withParams("/dead-letters", "group", group) }
@@ -74,13 +78,20 @@ func deadLettersPage(v *visit) {
 	})
 }
 
-var letterColumns = []string{"Time (UTC)", "Origin", "#Deliveries", "Key", "Value", "Reason", ""}
+var letterColumns = []string{"Time (UTC)", "Origin", "#Deliveries", "Key", "Value", "Sent", "Reason", ""}
 
 // letterRow returns the cells of letterColumns, without the last one. The query may be nil.
 func letterRow(l operate.DeadLetter, q *tableQuery) []cell {
 	key, value := cell{}, cell{Text: "not copied", Tone: "muted"}
 	if l.Record != nil {
 		key, value = q.dataCell(l.Record.Key, 60, "mono"), q.dataCell(l.Record.Value, 120, "mono")
+	}
+	if l.Unsendable != "" {
+		value = q.dataCell([]byte("not copied, and "+l.Unsendable), 200, "muted")
+	}
+	sent := cell{}
+	if l.IsSent {
+		sent.Text = "sent"
 	}
 	// Any producer can write these headers, so their lengths and the topic's name are not trusted.
 	origin := q.dataCell([]byte(l.Origin.String()), 300, "")
@@ -89,7 +100,7 @@ func letterRow(l operate.DeadLetter, q *tableQuery) []cell {
 		origin.URL = recordURL("record", l.Origin.Topic, l.Origin.Partition, l.Origin.Offset)
 	}
 	written := cell{Text: formatTime(l.Timestamp), URL: recordURL("record", l.Topic, l.Partition, l.Offset), IsTime: true, number: float64(l.Timestamp)}
-	return []cell{written, origin, count(l.Deliveries), key, value, q.dataCell([]byte(l.Reason), 200, "")}
+	return []cell{written, origin, count(l.Deliveries), key, value, sent, q.dataCell([]byte(l.Reason), 200, "")}
 }
 
 // decodeLetter returns a letter with a decoded copy of its record.
@@ -116,22 +127,48 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 	if letters.Pending != "" {
 		c.Notes = append(c.Notes, "There are "+letters.Pending+".")
 	}
-	areCopied, q := true, readTableQuery(v.r.URL, "letters")
+	if letters.SentErr != nil {
+		c.Notes = append(c.Notes, "It is not known which letters were sent again: "+explain(letters.SentErr))
+	}
+	q := readTableQuery(v.r.URL, "letters")
 	d, release := v.takeDecoder(letters.Topic)
 	defer release()
+	unread := 0
+	add := func(l operate.DeadLetter) {
+		again := changeURL("resend", "group", letters.Group, "partition", itoa(l.Partition), "offset", itoa(l.Offset))
+		c.Table.add(append(letterRow(d.decodeLetter(ctx, l), q), links(link{Text: "Send again", URL: again}))...)
+	}
 	err = v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
-		return v.cluster.EachDeadLetter(ctx, letters, func(l operate.DeadLetter) bool {
-			areCopied = areCopied && l.IsCopied
-			again := changeURL("resend", "group", letters.Group, "partition", itoa(l.Partition), "offset", itoa(l.Offset))
-			c.Table.add(append(letterRow(d.decodeLetter(ctx, l), q), links(link{Text: "Send again", URL: again}))...)
+		var uncopied []operate.DeadLetter
+		err := v.cluster.EachDeadLetter(ctx, letters, func(l operate.DeadLetter) bool {
+			if l.IsCopied {
+				add(l)
+			} else {
+				uncopied = append(uncopied, l)
+			}
 			return true
 		})
+		// Each origin costs a fetch, so the newest come first.
+		slices.Reverse(uncopied)
+		slices.SortStableFunc(uncopied, func(a, b operate.DeadLetter) int { return cmp.Compare(b.Timestamp, a.Timestamp) })
+		origins, begin := v.cluster.NewOrigins(letters), time.Now()
+		copied := len(c.Table.Rows)
+		for _, l := range uncopied {
+			if time.Since(begin) < maxOriginTime {
+				origins.Read(ctx, &l)
+			} else {
+				unread++
+			}
+			add(l)
+		}
+		slices.Reverse(c.Table.Rows[copied:])
+		return err
 	})
 	if err != nil && len(c.Table.Rows) > 0 {
 		c.Notes, err = append(c.Notes, "Dead letters are missing: "+explain(err)), nil
 	}
-	if c.Notes = append(c.Notes, v.decodingNotes(d.failure)...); !areCopied {
-		c.Notes = append(c.Notes, "A record that is not copied is at its origin, as long as retention leaves it there. The command below reads it from there.")
+	if c.Notes = append(c.Notes, v.decodingNotes(d.failure)...); unread > 0 {
+		c.Notes = append(c.Notes, "The records of "+counted(unread, "older letter")+" were not read from their origins, so the filter does not see their keys. The command below reads all.")
 	}
 	slices.Reverse(c.Table.Rows)
 	slices.SortStableFunc(c.Table.Rows, func(a, b []cell) int { return cmp.Compare(b[0].number, a[0].number) })
@@ -139,11 +176,13 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 }
 
 func resendFields(_ context.Context, v *visit) ([]field, error) {
-	fields := []field{{Name: "target", Label: "To the topic", Hint: "Every group that reads it gets the records. They keep their key, value and own headers, and get a new timestamp."}}
+	fields := []field{{Name: "target", Label: "To the topic", Example: "each record's own",
+		Hint: "Every group that reads it gets the records. They keep their key, value and own headers, and get a new timestamp."}}
 	if v.param("offset") == "" {
-		fields = append(fields, field{Name: "from", Label: "Dead letters from", Example: "start", Kind: "time", Hint: positionHint}, field{Name: "until", Label: "Until", Kind: "time", Example: "end"})
+		fields = append(fields, field{Name: "from", Label: "Dead letters from", Example: "start", Kind: "time", Hint: positionHint}, field{Name: "until", Label: "Until", Kind: "time", Example: "end"},
+			field{Name: "key", Label: "Key is", Example: "text or /regex/"})
 	}
-	return append(fields, partitionerField(keepsPartitionHint)), nil
+	return append(fields, field{Name: "again", Label: "Also send the letters that were sent before", Kind: "checkbox"}, partitionerField(keepsPartitionHint)), nil
 }
 
 // readLetterQuery returns the letter that the URL names, or else those of the form, and the flags that say the same.
@@ -166,48 +205,60 @@ func (v *visit) readLetterQuery(form url.Values) (q operate.DeadLetterQuery, fla
 		return &p
 	}
 	q.From, q.Until = readPlace("from"), readPlace("until")
+	if key := form.Get("key"); key != "" && err == nil {
+		var pattern *records.Pattern
+		pattern, err = records.ParsePattern("the key", key, false)
+		q.Key, flags = pattern.Matches, append(flags, flag("key", key))
+	}
 	return q, flags, err
 }
 
 // planResend keeps only the offsets of the letters, and reads them again later.
 func planResend(ctx context.Context, v *visit, form url.Values) (*change, error) {
-	group, target := v.param("group"), strings.TrimSpace(form.Get("target"))
+	group := v.param("group")
 	query, flags, err := v.readLetterQuery(form)
 	partitioner, partitionerFlags, partitionerErr := readPartitioner(form)
 	if err = cmp.Or(err, partitionerErr); err != nil {
 		return nil, err
 	}
-	if _, err := v.topic(ctx, target); err != nil {
-		return nil, err
+	resend := operate.Resend{Target: strings.TrimSpace(form.Get("target")), IsAgain: form.Get("again") != "", Partitioner: partitioner}
+	if flags = append(flags, partitionerFlags...); resend.IsAgain {
+		flags = append(flags, "--again")
+	}
+	if resend.Target != "" {
+		if _, err := v.topic(ctx, resend.Target); err != nil {
+			return nil, err
+		}
+		flags = append(flags, flag("to-topic", resend.Target))
 	}
 	letters, err := v.cluster.FindDeadLetters(ctx, group, query)
 	if err != nil {
 		return nil, err
 	}
-	c := &change{
-		button: "Send again", next: deadLettersURL(group), topics: []string{target, letters.Topic},
-		Command: v.command("group resend", []string{group}, append(slices.Concat(flags, partitionerFlags), flag("to-topic", target), "--yes")...),
-	}
-	result, err := v.previewResend(ctx, c, letters, target, partitioner)
+	c := &change{button: "Send again", next: deadLettersURL(group), Command: v.command("group resend", []string{group}, append(flags, "--yes")...)}
+	result, err := v.previewResend(ctx, c, letters, resend)
 	if err != nil {
 		return nil, err
+	}
+	if result.SentBefore > 0 {
+		c.notes = append(c.notes, "Left out: "+counted(result.SentBefore, "letter")+" that "+plural.Pick(result.SentBefore, "was", "were")+" sent before.")
 	}
 	if result.Sent == 0 {
 		c.summary = "There is no dead letter to send."
 		return c, nil
 	}
-	for _, warning := range v.cluster.ResendWarnings(ctx, group, target) {
-		c.notes = append(c.notes, "Warning: "+warning+".")
-	}
-	c.summary = counted(result.Sent, "record") + " will be written to " + target + ". The dead letters stay, and nothing marks them as sent: doing this again sends the same records again."
+	targets := operate.FormatNames(c.topics)
+	c.topics = append(c.topics, letters.Topic)
+	c.summary = counted(result.Sent, "record") + " will be written to " + targets + ". The dead letters stay, and are marked as sent."
 	c.apply = func(ctx context.Context) error {
 		return v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
-			result, err := v.cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: target, Partitioner: partitioner, Placer: v.newKeyPlacer(ctx, target, nil)})
-			if c.Done = "Sent " + counted(result.Sent, "record") + " to " + target + "."; result.Unsendable > 0 {
+			resend.OnTarget = func(topic string) operate.KeyPlacer { return v.newKeyPlacer(ctx, topic, nil) }
+			result, err := v.cluster.ResendDeadLetters(ctx, letters, resend)
+			if c.Done = "Sent " + counted(result.Sent, "record") + " to " + targets + "."; result.Unsendable > 0 {
 				c.Done += " " + counted(result.Unsendable, "letter") + " could not be sent."
 			}
 			if err != nil && result.Sent > 0 {
-				return fmt.Errorf("after at least %s, which another try sends again: %w", counted(result.Sent, "record"), err)
+				return fmt.Errorf("after at least %s: %w", counted(result.Sent, "record"), err)
 			}
 			return err
 		})
@@ -215,27 +266,33 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 	return c, nil
 }
 
-// previewResend sets the preview of a change, and notes about the letters that are not sendable.
-func (v *visit) previewResend(ctx context.Context, c *change, letters operate.DeadLetters, target string, partitioner records.Partitioner) (result operate.ResendResult, err error) {
+// previewResend sets the preview of a change, its notes, and the topics that get records.
+func (v *visit) previewResend(ctx context.Context, c *change, letters operate.DeadLetters, resend operate.Resend) (result operate.ResendResult, err error) {
 	const maxNotes = 10
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c.preview = newTable("", letterColumns[:len(letterColumns)-1]...)
 	d, release := v.takeDecoder(letters.Topic)
 	defer release()
-	seen := 0
-	onLetter := func(l operate.DeadLetter) {
+	seen, unsendable := 0, 0
+	resend.IsDryRun = true
+	resend.OnLetter = func(l operate.DeadLetter) {
 		switch seen++; {
 		case seen > maxResentLetters:
 			cancel()
 		case l.Record != nil:
 			c.preview.add(letterRow(d.decodeLetter(ctx, l), nil)...)
-		case len(c.notes) < maxNotes:
-			c.notes = append(c.notes, newSnippet(fmt.Appendf(nil, "Not sendable: letter %s has no copy of %s, and %s.", l.RecordPlace, l.Origin, l.Unsendable), 1000).Text)
+		case unsendable < maxNotes:
+			unsendable++
+			c.notes = append(c.notes, newSnippet([]byte("Not sendable: "+l.NotSendable()+"."), 1000).Text)
 		}
 	}
+	resend.OnWarning = func(warning string) { c.notes = append(c.notes, "Warning: "+warning+".") }
+	resend.OnTarget = func(topic string) operate.KeyPlacer {
+		c.topics = append(c.topics, topic)
+		return v.newKeyPlacer(ctx, topic, &c.notes)
+	}
 	err = v.withLetters(ctx, letters, func(letters operate.DeadLetters) (err error) {
-		resend := operate.Resend{Target: target, IsDryRun: true, OnLetter: onLetter, Partitioner: partitioner, Placer: v.newKeyPlacer(ctx, target, &c.notes)}
 		result, err = v.cluster.ResendDeadLetters(ctx, letters, resend)
 		return err
 	})

@@ -44,7 +44,7 @@ func TestDeadLettersAreFilteredAndSortedByTheirData(t *testing.T) {
 		"x.filter=LATE": "[10]", "x.filter=key9+early": "[9]", "x.filter=reason9": "[9]", "x.filter=...": "[]",
 		"x.sort=value": "[9 10]", "x.sort=origin": "[9 10]", "x.sort=-key": "[9 10]",
 	} {
-		list, q, long := newTable("", letterColumns[:6]...), readTableQuery(&url.URL{RawQuery: query}, "x"), strings.Repeat("x", 300)
+		list, q, long := newTable("", letterColumns[:7]...), readTableQuery(&url.URL{RawQuery: query}, "x"), strings.Repeat("x", 300)
 		for i, value := range []string{"late", "early"} {
 			var l operate.DeadLetter
 			l.Origin.Offset, l.Timestamp, l.Reason = int64(10-i), int64(10-i), fmt.Sprint(long, "reason", 10-i)

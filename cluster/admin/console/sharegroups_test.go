@@ -58,6 +58,14 @@ func TestAnOrderedQueueIsShownAndBlocksNewPartitions(t *testing.T) {
 	u.wantText(u.review(u.linkOf(add), add), http.StatusUnprocessableEntity, "More partitions would move keys")
 }
 
+func TestTheHolderOfARecordIsShown(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.fillQueue()
+	w.client(kgo.ShareGroup(hostileShare), kgo.ConsumeTopics("jobs")).PollRecords(w.ctx, 1)
+	u.want(withQuery("/group", "name", hostileShare), "Oldest held", "offset 1, by member ")
+}
+
 func TestARecordOfAQueueIsRetriedOrSkipped(t *testing.T) {
 	t.Parallel()
 	w, u := startSingleNode(t)
@@ -91,20 +99,24 @@ func TestDeadLettersAreSentAsReviewed(t *testing.T) {
 	w.commit(hostileGroup, "jobs", 0)
 	w.produce(letter("jobs", 1, []byte("copy"+hostile)), letter("../../change/delete-topic"+hostile, 0, nil))
 	page := withQuery("/dead-letters", "group", hostileShare)
-	if r := u.wantText(u.do(page, nil), http.StatusOK, "jobs:0@0 1 not copied", "copy"+hostile, "why"+hostile); len(r.find(`href="([^"]*delete-topic)`)) > 0 {
+	if r := u.wantText(u.do(page, nil), http.StatusOK, "jobs:0@0 1 job<img", "poison"+hostile, "not copied, and topic", "copy"+hostile, "why"+hostile); len(r.find(`href="([^"]*delete-topic)`)) > 0 {
 		t.Errorf("a letter has made a link to a change: %s", r.body)
 	}
 
 	all := action{kind: "resend", page: page, form: values("target", "")}
 	link := u.linkOf(all)
-	u.wantText(u.review(link, all), http.StatusUnprocessableEntity, "which topic?")
-	all.form.Set("target", "jobs")
+	byKey := action{kind: "resend", page: page, form: values("key", "/^job/")}
+	u.wantText(u.review(link, byKey), http.StatusOK, "1 record will be written to jobs", "--key", "/^job/")
 	review := u.wantText(u.review(link, all), http.StatusOK, "2 records will be written to jobs", "poison"+hostile, "other groups read jobs", hostileGroup, "Not sendable: letter dlq.jobs:0@2")
 	w.produce(letter("jobs", 2, []byte("after the review")))
 	u.wantText(u.do("/apply", applyForm(review, "")), http.StatusOK, "Sent 2 records to jobs. 1 letter could not be sent.")
 	one := action{kind: "resend", page: page, row: "after the review", form: all.form}
 	review = u.wantText(u.review(u.linkOf(one), one), http.StatusOK, "1 record will be written", "--partition 0 --from offset:3 --until offset:4")
 	u.wantText(u.do("/apply", applyForm(review, "")), http.StatusOK, "Sent 1 record")
+	u.wantText(u.review(link, all), http.StatusOK, "There is no dead letter to send", "3 letters that were sent before")
+	u.wantText(u.do(page, nil), http.StatusOK, "after the review sent")
+	one.form = values("again", "1")
+	u.wantText(u.review(u.linkOf(one), one), http.StatusOK, "1 record will be written", "--again")
 	if end := w.offset(operate.AtEnd, "jobs"); end != 6 {
 		t.Errorf("jobs ends at %d, want 6", end)
 	}

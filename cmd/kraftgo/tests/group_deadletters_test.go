@@ -38,12 +38,12 @@ func TestDeadLettersAreListedAndSentAgain(t *testing.T) {
 	}
 
 	q.Must("topic create TOPIC-again --partitions 1")
-	q.Want("group resend GROUP", 1, "Give --to-topic")
+	q.Want("group resend GROUP --to-topic=", 1, "--to-topic is empty")
 	q.Want("group resend GROUP --to-topic TOPIC-none --yes", 2, "does not exist")
 	q.Want("group resend GROUP --to-topic LETTERS --yes", 2, "has the dead letters themselves")
 	q.Want("group resend GROUP --to-topic TOPIC-again --dry-run", 0, "would send 2 records", "group GROUP does not read TOPIC-again")
-	q.Want("group resend GROUP --to-topic TOPIC-again --yes", 0, "sent 2 records", "would send these records again")
-	q.Want("group resend GROUP --to-topic TOPIC-again --partition 0 --from offset:1 --until offset:2 --yes", 0, "sent 1 record ")
+	q.Want("group resend GROUP --to-topic TOPIC-again --yes", 0, "sent 2 records")
+	q.Want("group resend GROUP --to-topic TOPIC-again --partition 0 --from offset:1 --until offset:2 --again --yes", 0, "sent 1 record ")
 	want := "k1=a:h=1\nk2=b:h=1\nk2=b:h=1\n"
 	if !q.IsKraftgo { // Kafka does not copy headers
 		want = strings.ReplaceAll(want, "h=1", "")
@@ -87,7 +87,7 @@ func TestOddLettersAreNotSentBlindly(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	q.Must("topic create TOPIC-compacted --config cleanup.policy=compact")
-	q.Want("group resend GROUP --dead-letter-topic LETTERS --to-topic TOPIC-compacted --yes", 2, "INVALID_RECORD")
+	q.Want("group resend GROUP --dead-letter-topic LETTERS --to-topic TOPIC-compacted --again --yes", 2, "INVALID_RECORD")
 }
 
 func TestManyDeadLettersAreSentOnce(t *testing.T) {

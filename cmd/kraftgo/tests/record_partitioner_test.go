@@ -49,7 +49,7 @@ func TestResendHashesKeysWithTheChosenPartitioner(t *testing.T) {
 	q.WriteLetter("own", "TOPIC-wide", 0, "--key", "hello")
 	q.WriteLetter("other", "TOPIC", 0, "--key", "hello")
 	q.Must("group resend GROUP --to-topic TOPIC-wide --yes")
-	q.Must("group resend GROUP --to-topic TOPIC-wide --yes --partitioner crc32")
+	q.Must("group resend GROUP --to-topic TOPIC-wide --yes --again --partitioner crc32")
 	wantPartitions(t, sh, q.Named("TOPIC-wide"), "other=10 other=9 own=0 own=10")
 }
 

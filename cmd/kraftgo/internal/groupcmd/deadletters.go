@@ -33,31 +33,33 @@ errors.deadletterqueue.topic.name names a topic. Dead letters of other groups in
 LETTER and ORIGIN are TOPIC:PARTITION@OFFSET. If a dead letter has no copy of its record, the record is read from the origin. The table
 has the beginnings of keys and values, and JSON has the whole records.
 
---partition, --from and --until choose a part of the dead letter topic. PLACE is as in 'kraftgo consume'.`
+--partition, --from and --until choose a part of the dead letter topic. PLACE is as in 'kraftgo consume'. With --key, letters whose
+records are gone are listed too, since their keys are unknown. SENT says whether 'kraftgo group resend' has sent the record again.`
 
 const resendHelp = `Example:
 
-  kraftgo group resend workers --to-topic jobs
-  kraftgo group resend workers --to-topic jobs --from -1h --yes
-  kraftgo group resend workers --to-topic jobs --partition 0 --from offset:7 --until offset:8 --yes
+  kraftgo group resend workers
+  kraftgo group resend workers --from -1h --yes
+  kraftgo group resend workers --to-topic jobs --partition 0 --from offset:7 --until offset:8 --again --yes
 
-Records keep their key, value and own headers, and get a new timestamp. In the topic from which they came they keep their
-partition. Every group that reads the topic gets them, and a warning names the others.
+Each record returns to its own topic and partition. It keeps its key, value and own headers, and gets a new timestamp. Every group
+that reads the topic gets it, and a warning names the others.
 
-In another topic, a key chooses the partition by the hash of the keys there, as in 'kraftgo produce'. With --partitioner HASH it
-does so by that hash, in every topic. ` + cmdline.PartitionerHelp + `
+With --to-topic, a key chooses the partition in another topic by the hash of the keys there, as in 'kraftgo produce'. With
+--partitioner HASH it does so by that hash, in every topic. ` + cmdline.PartitionerHelp + `
 
 If a dead letter has no copy of its record, the record is read from the origin. If the origin does not have it any more, the letter is
 named, the others are sent, and the exit code is 2.
 
-The dead letters stay where they are, and nothing marks them as sent: a second run sends the same records again. To send each
-once, give one run --until TIME, and the next --from with the same time.`
+A letter is sent once, to whichever topic, unless you give --again. The letters stay where they are, and the offsets of the consumer
+group GROUP.sent-letters say which were sent.`
 
 // letterFlags returns a command's own flags, and those that choose dead letters.
 func letterFlags(own ...cli.Flag) []cli.Flag {
 	return connection.Flags(append(own,
 		&cli.StringFlag{Name: "from", Usage: "begin at `PLACE`: start, offset:N or a time", DefaultText: "start"},
 		&cli.StringFlag{Name: "until", Usage: "`PLACE` at which to end: end, offset:N or a time", DefaultText: "end"},
+		&cli.StringFlag{Name: "key", Usage: "only letters whose record has this key: `TEXT` or /EXPRESSION/"},
 		&cli.IntSliceFlag{Name: "partition", Usage: "only partition `N` of the dead letter topic; may be repeated"},
 		&cli.StringFlag{Name: "dead-letter-topic", Usage: "read the dead letters in `TOPIC`", DefaultText: "the group's setting"},
 		output.FormatFlag())...)
@@ -73,8 +75,11 @@ func deadLettersCommand() *cli.Command {
 
 func resendCommand() *cli.Command {
 	return &cli.Command{
-		Name: "resend", Usage: "send the records of dead letters again; without --yes only count them", UsageText: "kraftgo group resend GROUP --to-topic TOPIC [--yes] [flags]", Description: resendHelp,
-		Flags:  letterFlags(&cli.StringFlag{Name: "to-topic", Usage: "write the records to `TOPIC`, which must exist"}, cmdline.PartitionerFlag(), &cli.BoolFlag{Name: "yes", Usage: "apply the change"}),
+		Name: "resend", Usage: "send the records of dead letters again; without --yes only count them", UsageText: "kraftgo group resend GROUP [--yes] [flags]", Description: resendHelp,
+		Flags: letterFlags(
+			&cli.StringFlag{Name: "to-topic", Usage: "write the records to `TOPIC`, which must exist", DefaultText: "each record's own"},
+			&cli.BoolFlag{Name: "again", Usage: "also send the letters that were sent before"},
+			cmdline.PartitionerFlag(), &cli.BoolFlag{Name: "yes", Usage: "apply the change"}),
 		Action: exit.EndOnSignal(groupResend),
 	}
 }
@@ -93,6 +98,13 @@ func readLetterQuery(c *cli.Context) (group string, q operate.DeadLetterQuery, e
 			return "", q, fmt.Errorf("--partition %d: want a number from 0", n)
 		}
 		q.Partitions = append(q.Partitions, int32(n))
+	}
+	if c.IsSet("key") {
+		pattern, err := records.ParsePattern("--key", c.String("key"), false)
+		if err != nil {
+			return "", q, err
+		}
+		q.Key = pattern.Matches
 	}
 	readPlace := func(flag string) (*operate.Position, error) {
 		if !c.IsSet(flag) {
@@ -164,9 +176,15 @@ func groupDeadLetters(c *cli.Context) error {
 			return err
 		}
 		err = output.PrintData(c, list, func(t *output.Table) {
-			t.AddRow("LETTER", "TIME", "ORIGIN", "DELIVERIES", "KEY", "VALUE", "REASON")
+			t.AddRow("LETTER", "TIME", "ORIGIN", "DELIVERIES", "KEY", "VALUE", "SENT", "REASON")
 			for _, l := range list {
-				t.AddRow(l.RecordPlace, time.UnixMilli(l.Timestamp).Format(time.RFC3339), l.Origin, l.Deliveries, l.key, l.value, l.Reason)
+				sent := "no"
+				if l.IsSent {
+					sent = "yes"
+				} else if letters.SentErr != nil {
+					sent = "-"
+				}
+				t.AddRow(l.RecordPlace, time.UnixMilli(l.Timestamp).Format(time.RFC3339), l.Origin, l.Deliveries, l.key, l.value, sent, l.Reason)
 			}
 		})
 		for _, l := range list {
@@ -178,20 +196,24 @@ func groupDeadLetters(c *cli.Context) error {
 		if letters.Pending != "" {
 			output.PrintNote(c, "%s", letters.Pending)
 		}
+		if letters.SentErr != nil && len(list) > 0 {
+			output.PrintNote(c, "it is not known which letters were sent again: %v", letters.SentErr)
+		}
 		return err
 	})
 }
 
 func noteUnsendable(c *cli.Context, l operate.DeadLetter) {
 	if l.Unsendable != "" {
-		output.PrintNote(c, "not sendable: letter %s has no copy of %s, and %s", l.RecordPlace, l.Origin, l.Unsendable)
+		output.PrintNote(c, "not sendable: %s", l.NotSendable())
 	}
 }
 
 // resendReport is the result of 'kraftgo group resend'.
 type resendReport struct {
 	operate.ResendResult
-	Topic             string               `json:"topic"`
+	Topic             string               `json:"topic"`  // of --to-topic
+	Topics            []string             `json:"topics"` // that get records
 	DryRun            bool                 `json:"dryRun"`
 	Warnings          []string             `json:"warnings"`
 	UnsendableLetters []operate.DeadLetter `json:"unsendableLetters"`
@@ -202,9 +224,9 @@ func groupResend(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	report := resendReport{Topic: c.String("to-topic"), DryRun: !c.Bool("yes"), Warnings: []string{}, UnsendableLetters: []operate.DeadLetter{}}
-	if report.Topic == "" {
-		return errors.New("to which topic? Give --to-topic TOPIC. Every group that reads it gets the records")
+	report := resendReport{Topic: c.String("to-topic"), Topics: []string{}, DryRun: !c.Bool("yes"), Warnings: []string{}, UnsendableLetters: []operate.DeadLetter{}}
+	if c.IsSet("to-topic") && report.Topic == "" {
+		return errors.New("--to-topic is empty. Without it, each record returns to its own topic")
 	}
 	partitioner, err := cmdline.ReadPartitioner(c)
 	if err != nil {
@@ -213,22 +235,25 @@ func groupResend(c *cli.Context) error {
 	connection.NoteDefaultProfile(c)
 	return connection.WithSession(c, func(s *connection.Session) error {
 		letters, err := findDeadLetters(c, s, group, query)
-		if err == nil {
+		if err == nil && report.Topic != "" {
 			_, err = s.Cluster.Topic(s.Ctx, report.Topic)
 		}
 		if err != nil {
 			return err
 		}
-		report.Warnings = append(report.Warnings, s.Cluster.ResendWarnings(s.Ctx, group, report.Topic)...)
-		if letters.Pending != "" {
-			report.Warnings = append(report.Warnings, letters.Pending)
-		}
 		s.StopNotice()
-		for _, warning := range report.Warnings {
+		warn := func(warning string) {
+			report.Warnings = append(report.Warnings, warning)
 			output.PrintNote(c, "warning: %s", warning)
 		}
-		resend := operate.Resend{Target: report.Topic, IsDryRun: report.DryRun, Partitioner: partitioner}
-		resend.Placer = &analysis.KeyPlacer{Ctx: c.Context, Client: s.Client, Topic: report.Topic, Note: func(text string) { output.PrintNote(c, "note: %s", text) }}
+		if letters.Pending != "" {
+			warn(letters.Pending)
+		}
+		resend := operate.Resend{Target: report.Topic, IsDryRun: report.DryRun, IsAgain: c.Bool("again"), Partitioner: partitioner, OnWarning: warn}
+		resend.OnTarget = func(topic string) operate.KeyPlacer {
+			report.Topics = append(report.Topics, topic)
+			return &analysis.KeyPlacer{Ctx: c.Context, Client: s.Client, Topic: topic, Note: func(text string) { output.PrintNote(c, "note: %s", text) }}
+		}
 		resend.OnLetter = func(l operate.DeadLetter) {
 			if noteUnsendable(c, l); l.Unsendable != "" {
 				report.UnsendableLetters = append(report.UnsendableLetters, l)
@@ -237,30 +262,35 @@ func groupResend(c *cli.Context) error {
 		report.ResendResult, err = s.Cluster.ResendDeadLetters(c.Context, letters, resend)
 		if err != nil {
 			if !report.DryRun && report.Sent > 0 {
-				output.PrintNote(c, "at least %s reached %s, and a second run sends them again", plural.Count(report.Sent, "record"), report.Topic)
+				output.PrintNote(c, "at least %s reached %s", plural.Count(report.Sent, "record"), operate.FormatNames(report.Topics))
 			}
 			return err
 		}
-		return printResend(c, report, letters.Topic)
+		return printResend(c, report)
 	})
 }
 
 // printResend prints the result, and returns an error if letters were not sendable.
-func printResend(c *cli.Context, r resendReport, letterTopic string) error {
+func printResend(c *cli.Context, r resendReport) error {
 	err := output.PrintData(c, r, func(t *output.Table) {
 		verb := "sent"
 		if r.DryRun {
 			verb = "would send"
 		}
-		t.AddLine("%s %s to %s", verb, plural.Count(r.Sent, "record"), r.Topic)
+		line := verb + " " + plural.Count(r.Sent, "record")
+		if to := cmp.Or(r.Topic, operate.FormatNames(r.Topics)); to != "" {
+			line += " to " + to
+		}
+		t.AddLine("%s", line)
 	})
 	if r.Duplicates > 0 {
 		output.PrintNote(c, "left out %s about the same records", plural.Count(r.Duplicates, "further letter"))
 	}
-	if r.DryRun {
-		output.PrintNote(c, "nothing was sent; --yes sends the records, also those that an earlier run has sent")
-	} else if r.Sent > 0 {
-		output.PrintNote(c, "the letters stay in %s, so the same command would send these records again", letterTopic)
+	if r.SentBefore > 0 {
+		output.PrintNote(c, "left out %s that an earlier run has sent; --again sends those too", plural.Count(r.SentBefore, "letter"))
+	}
+	if r.DryRun && r.Sent > 0 {
+		output.PrintNote(c, "nothing was sent; --yes sends the records")
 	}
 	if err == nil && r.Unsendable > 0 {
 		return exit.Refuse("%s cannot be sent", plural.Count(r.Unsendable, "letter"))

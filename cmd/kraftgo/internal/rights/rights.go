@@ -92,7 +92,7 @@ var Needed = map[string][]neededRight{
 	"group skip":         {{grant: "read group GROUP"}, {grant: "read topic TOPIC"}},
 	"group delete":       {{grant: "delete group GROUP"}, {"read topic TOPIC", withFlag("topic")}},
 	"group dead-letters": {{grant: "describe,describe-configs group GROUP"}, {grant: "read topic LETTERS"}, {grant: "read topic ORIGIN"}},
-	"group resend":       {{grant: "describe,describe-configs group GROUP"}, {grant: "read topic LETTERS"}, {grant: "read topic ORIGIN"}, {grant: "write topic TARGET"}},
+	"group resend":       {{grant: "describe,describe-configs group GROUP"}, {grant: "read topic LETTERS"}, {grant: "read topic ORIGIN"}, {grant: "write topic TARGET"}, {grant: "read group SENT"}},
 	"txn describe":       {{grant: "describe transactional-id ID"}},
 	"client list":        {{grant: "describe cluster"}},
 	"client describe":    {{grant: "describe cluster"}},
@@ -211,6 +211,9 @@ func grantNamesOf(c *cli.Context, command string) syntax.GrantNames {
 		names["GROUP"], names["TARGET"], names["LETTERS"] = arguments, flag("to-topic"), flag("dead-letter-topic")
 		if topic, _ := c.App.Metadata[DeadLetterTopic].(string); topic != "" {
 			names["LETTERS"] = []string{topic}
+		}
+		for _, group := range first {
+			names["SENT"] = []string{operate.SentLettersGroup(group)}
 		}
 	case family == "txn":
 		names["ID"], names["TOPIC"] = arguments, flag("topic")

@@ -1,0 +1,190 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+)
+
+// SentLettersGroup returns the consumer group whose offsets in a dead letter topic say which letters of a share group
+// were sent again. Offsets need no support in the brokers, and mirrors and backups carry them.
+func SentLettersGroup(group string) string { return group + ".sent-letters" }
+
+const (
+	// maxSentBytes is the default of offset.metadata.max.bytes.
+	maxSentBytes = 4096
+	// sentRetention outlasts every letter. The offsets go with their topic.
+	sentRetention = 100 * 365 * 24 * time.Hour
+	// lastCommitWithRetention is the last version of OffsetCommit in which a client chooses the retention.
+	lastCommitWithRetention = 4
+)
+
+// sentLetters has the sent letters in each partition of a dead letter topic.
+type sentLetters map[int32]*sentOffsets
+
+// sentOffsets are the offsets of a partition at which the group has no unsent letter.
+type sentOffsets struct {
+	runs []offsetRun // sorted, with gaps between them
+	// newest is the latest timestamp of a sent letter. An offset with its own retention has no topic id, so this is what
+	// tells the letters of a re-created topic from those that were sent.
+	newest int64
+}
+
+// offsetRun has the offsets from one to before another.
+type offsetRun struct{ from, end int64 }
+
+func (s sentLetters) in(partition int32) *sentOffsets {
+	if s[partition] == nil {
+		s[partition] = new(sentOffsets)
+	}
+	return s[partition]
+}
+
+func (s sentLetters) clone() sentLetters {
+	out := sentLetters{}
+	for partition, o := range s {
+		out[partition] = &sentOffsets{slices.Clone(o.runs), o.newest}
+	}
+	return out
+}
+
+// find returns the index of the first run that ends after an offset.
+func (o *sentOffsets) find(offset int64) int {
+	i, _ := slices.BinarySearchFunc(o.runs, offset+1, func(r offsetRun, end int64) int { return cmp.Compare(r.end, end) })
+	return i
+}
+
+// check reports whether a letter was sent. One that is too new for its offset makes it forget all from there on.
+func (o *sentOffsets) check(l *DeadLetter) bool {
+	i := o.find(l.Offset)
+	if i == len(o.runs) || l.Offset < o.runs[i].from {
+		return false
+	}
+	if l.Timestamp <= o.newest {
+		return true
+	}
+	from := o.runs[i].from
+	o.runs = o.runs[:i]
+	o.addRun(from, l.Offset)
+	return false
+}
+
+// add takes a letter, and the offsets since the group's letter before it, so that those of other groups leave no gaps.
+func (o *sentOffsets) add(l *DeadLetter) {
+	o.newest = max(o.newest, l.Timestamp)
+	o.addRun(l.afterPrevious, l.Offset+1)
+}
+
+func (o *sentOffsets) addRun(from, end int64) {
+	if from >= end {
+		return
+	}
+	first := o.find(from - 1)
+	last := first
+	for ; last < len(o.runs) && o.runs[last].from <= end; last++ {
+		from, end = min(from, o.runs[last].from), max(end, o.runs[last].end)
+	}
+	o.runs = slices.Replace(o.runs, first, last, offsetRun{from, end})
+}
+
+// encode returns the offset to commit, before which all letters are sent. The metadata has newest, and then the lengths of
+// each gap and run, as far as they fit.
+func (o *sentOffsets) encode() (offset int64, metadata string) {
+	runs := o.runs
+	if len(runs) > 0 && runs[0].from == 0 {
+		offset, runs = runs[0].end, runs[1:]
+	}
+	text, at := strconv.AppendInt(nil, o.newest, 10), offset
+	for _, r := range runs {
+		longer := fmt.Appendf(text, " %d %d", r.from-at, r.end-r.from)
+		if len(longer) > maxSentBytes {
+			break
+		}
+		text, at = longer, r.end
+	}
+	return offset, string(text)
+}
+
+// isFull reports whether a further run may not fit. It leaves room for numbers to grow.
+func (o *sentOffsets) isFull() bool {
+	_, metadata := o.encode()
+	return len(metadata) > maxSentBytes-100
+}
+
+// decodeSentOffsets undoes encode. After a reset of the group, which leaves no metadata, the offset alone counts.
+func decodeSentOffsets(offset int64, metadata string) *sentOffsets {
+	const anyTime = 1<<48 - 1
+	o := &sentOffsets{newest: anyTime}
+	offset = min(max(offset, 0), math.MaxInt64/2)
+	o.addRun(0, offset)
+	var numbers []int64
+	for word := range strings.SplitSeq(metadata, " ") {
+		n, err := strconv.ParseUint(word, 10, 48) // sums cannot overflow
+		if err != nil {
+			return o
+		}
+		numbers = append(numbers, int64(n))
+	}
+	o.newest = numbers[0]
+	for rest := numbers[1:]; len(rest) >= 2; rest = rest[2:] {
+		from := offset + rest[0]
+		offset = from + rest[1]
+		o.addRun(from, offset)
+	}
+	return o
+}
+
+func (c *Client) fetchSentLetters(ctx context.Context, d DeadLetters) (sentLetters, error) {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
+	group := SentLettersGroup(d.Group)
+	fetched, err := c.admin.FetchOffsets(ctx, group)
+	if err == nil {
+		err = fetched.Error()
+	}
+	if err != nil {
+		return nil, WrapError("look up the sent letters in group "+group, err)
+	}
+	sent := sentLetters{}
+	for partition, o := range fetched[d.Topic] {
+		sent[partition] = decodeSentOffsets(o.At, o.Metadata)
+	}
+	return sent, nil
+}
+
+// newSentLettersClient returns a client for commitSentLetters.
+func (c *Client) newSentLettersClient() (*kgo.Client, error) {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), lastCommitWithRetention)
+	return kgo.NewClient(append(slices.Clip(c.kafka.Opts()), kgo.MaxVersions(versions))...)
+}
+
+func commitSentLetters(ctx context.Context, client *kgo.Client, d DeadLetters, sent sentLetters) error {
+	request := kmsg.NewPtrOffsetCommitRequest()
+	request.Group, request.RetentionTimeMillis = SentLettersGroup(d.Group), sentRetention.Milliseconds()
+	topic := kmsg.OffsetCommitRequestTopic{Topic: d.Topic}
+	for partition, o := range sent {
+		offset, metadata := o.encode()
+		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: partition, Offset: offset, Metadata: &metadata})
+	}
+	request.Topics = append(request.Topics, topic)
+	response, err := request.RequestWith(ctx, client)
+	if err == nil {
+		for _, t := range response.Topics {
+			for _, p := range t.Partitions {
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	}
+	return WrapError("note the sent letters in group "+request.Group, err)
+}
