@@ -37,7 +37,7 @@ func runFirstProgram(t *testing.T, language, name, command string, args ...strin
 		t.Fatalf("topic create: %v\n%s", err, out)
 	}
 	file := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(file, []byte(firstProgram(t, language, node.clientAddr)), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(programOfManual(t, "clients", language, node.clientAddr)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	stdout, stderr, err := runCommand(t, 3*time.Minute, "", command, append(args, file)...)
@@ -55,9 +55,9 @@ func runFirstProgram(t *testing.T, language, name, command string, args ...strin
 	}
 }
 
-// firstProgram returns the page's program in a language, with another address of the broker.
-func firstProgram(t *testing.T, language, address string) string {
-	page, err := os.ReadFile("../../../cmd/kraftgo/manual/clients.md")
+// programOfManual returns a page's program in a language, with another address of the broker.
+func programOfManual(t *testing.T, name, language, address string) string {
+	page, err := os.ReadFile("../../../cmd/kraftgo/manual/" + name + ".md")
 	if err != nil {
 		t.Fatal(err)
 	}
