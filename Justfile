@@ -89,6 +89,11 @@ sim-metadata SEEDS="2000" FIRST="0":
 sim-histories SEEDS="300" FIRST="0":
     GOGC=400 SIM_HISTORY_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest -tags synctests ./cluster/tests/simnodes -run SimulatedHistories -v -timeout 4h
 
+# ordered queues with few workers on many partitions, through deployments and crashes, with checks of order and progress: SEEDS runs
+[group('simulations and models')]
+sim-deployments SEEDS="100" FIRST="0":
+    GOGC=400 SIM_DEPLOYMENT_SEEDS={{SEEDS}} SIM_FIRST={{FIRST}} .ci/gotest -tags synctests ./cluster/tests/simnodes -run SimulatedDeployments -v -timeout 4h
+
 # one seed of `sim-nodes` TIMES times, with the whole logs of the nodes if it fails (a seed fixes the faults, not the order of goroutines)
 [group('simulations and models')]
 sim-nodes-seed N TIMES="10":

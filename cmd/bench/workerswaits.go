@@ -60,7 +60,7 @@ func (w *workBench) printWaits(e workEvent, library string, runs int) error {
 	return nil
 }
 
-func (w *workBench) measureWaits(e workEvent) (_ []time.Duration, err error) {
+func (w *workBench) measureWaits(e workEvent) (waits []time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
 	d := &deployment{workBench: w, ctx: ctx, writtenAt: map[workers.Record]time.Time{}}
@@ -87,7 +87,10 @@ func (w *workBench) measureWaits(e workEvent) (_ []time.Duration, err error) {
 	if err = errors.Join(err, d.awaitEffects(), d.effects.CheckOrder()); err != nil {
 		return nil, err
 	}
-	return d.effects.Waits(d.writtenAt), nil
+	for _, wait := range d.effects.Waits(d.writtenAt) {
+		waits = append(waits, wait.Duration())
+	}
+	return waits, nil
 }
 
 func (d *deployment) start(i int) (err error) {

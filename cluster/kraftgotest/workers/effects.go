@@ -74,30 +74,14 @@ func (e *Effects) Sorted() []Effect {
 	return slices.SortedFunc(slices.Values(e.list), func(a, b Effect) int { return cmp.Or(a.Begin.Compare(b.Begin), cmp.Compare(a.Offset, b.Offset)) })
 }
 
-// Waits returns, in ascending order, how long each of some records has waited for its first effect, from its writing
-// or from the end of the work on the record before it with its key, whichever is later.
-func (e *Effects) Waits(writtenAt map[Record]time.Time) (waits []time.Duration) {
-	last := map[string]Effect{}
-	for _, next := range e.Sorted() {
-		before, hasBefore := last[next.Key]
-		last[next.Key] = next
-		if since, ok := writtenAt[next.Record]; ok && (!hasBefore || before.Offset < next.Offset) {
-			waits = append(waits, max(min(next.Begin.Sub(since), next.Begin.Sub(before.End)), 0))
-		}
-	}
-	slices.Sort(waits)
-	return waits
-}
-
 // CheckOrder returns an error if the work on a record has begun before that on another with its key had ended, or
 // after that on a later one. A record may be repeated.
 func (e *Effects) CheckOrder() error {
 	last := map[string]Effect{}
 	for _, next := range e.Sorted() {
 		if before, ok := last[next.Key]; ok && (next.Offset < before.Offset || next.Begin.Before(before.End)) {
-			const format = "15:04:05.000000"
 			return fmt.Errorf("key %s: the work on offset %d began at %s, and that on offset %d took from %s to %s", next.Key, next.Offset,
-				next.Begin.UTC().Format(format), before.Offset, before.Begin.UTC().Format(format), before.End.UTC().Format(format))
+				formatTime(next.Begin), before.Offset, formatTime(before.Begin), formatTime(before.End))
 		}
 		last[next.Key] = next
 	}

@@ -29,33 +29,36 @@ import (
 func runWithWriter(t *testing.T, script func(d *dataSimulation)) {
 	t.Parallel()
 	root := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
-		d := &dataSimulation{partitions: 3, surroundings: surroundings{hasDefaultMinInSync: true}, simulation: &simulation{
-			t: t, random: rand.New(rand.NewPCG(1, 1)), net: simulated.NewNet(rand.New(rand.NewPCG(1, 2))), root: root, faultCounts: map[string]int{},
-			hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
-		}}
-		d.net.SetLatency(time.Millisecond)
-		for i := range 3 {
-			x := d.newNode(i + 1)
-			x.disk = d.newDisk(2*time.Millisecond, nil)
-			x.disk.lacksWAL = true
-			d.nodes = append(d.nodes, x)
-		}
-		for i, kind := range []startKind{asFounder, asNewNode, asNewNode} {
-			d.nodes[i].start(kind)
-			d.wait(time.Minute, "the node serves", d.nodes[i].ready)
-		}
-		if d.awaitNoProblem(time.Minute, "all nodes vote", d.clusterProblem) && d.createTopic() {
-			d.runScript(script)
-		}
-		for _, x := range d.nodes {
-			x.kill()
-		}
-		d.pause(time.Minute) // memberlist does not wait for its own goroutines
-		if len(d.failures) > 0 {
-			t.Errorf("broken: %s\n%s", strings.Join(d.failures, "\n"), lastLines(d.log.String(), 60))
-		}
-	})
+	synctest.Test(t, func(t *testing.T) { simulateWithWriter(t, root, 1, script) })
+}
+
+// simulateWithWriter is runWithWriter for a seed, in simulated time.
+func simulateWithWriter(t *testing.T, root string, seed uint64, script func(d *dataSimulation)) {
+	d := &dataSimulation{partitions: 3, surroundings: surroundings{hasDefaultMinInSync: true}, simulation: &simulation{
+		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 1)), net: simulated.NewNet(rand.New(rand.NewPCG(seed, 2))), root: root, faultCounts: map[string]int{},
+		hashes: map[wire.Index]metadata.Hash{}, controllers: map[wire.Term]wire.UUID{},
+	}}
+	d.net.SetLatency(time.Millisecond)
+	for i := range 3 {
+		x := d.newNode(i + 1)
+		x.disk = d.newDisk(2*time.Millisecond, nil)
+		x.disk.lacksWAL = true
+		d.nodes = append(d.nodes, x)
+	}
+	for i, kind := range []startKind{asFounder, asNewNode, asNewNode} {
+		d.nodes[i].start(kind)
+		d.wait(time.Minute, "the node serves", d.nodes[i].ready)
+	}
+	if d.awaitNoProblem(time.Minute, "all nodes vote", d.clusterProblem) && d.createTopic() {
+		d.runScript(script)
+	}
+	for _, x := range d.nodes {
+		x.kill()
+	}
+	d.pause(time.Minute) // memberlist does not wait for its own goroutines
+	if len(d.failures) > 0 {
+		t.Errorf("broken: %s\n%s", strings.Join(d.failures, "\n"), lastLines(d.log.String(), 60))
+	}
 }
 
 func (d *dataSimulation) runScript(script func(d *dataSimulation)) {

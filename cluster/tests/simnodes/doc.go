@@ -54,6 +54,12 @@
 //     validates. No id may have two meanings, and every broker must serve what was acknowledged, also
 //     after a cut-over and a restore.
 //
+// # Deployments
+//
+// 'just sim-deployments' runs an ordered queue at its defaults, with one to four workers of franz-go on 6 to 24 partitions,
+// which are compacted in half of the seeds. Workers are replaced, pause and crash, a key fails, and brokers restart and crash.
+// The keys must keep their order, and none may wait for 3 s without a cause that the manual names.
+//
 // # Histories
 //
 // 'just sim-histories' starts clusters from stale snapshots, adopts their buckets, replaces the only
