@@ -320,6 +320,11 @@ bench-shares *ARGS: build
 bench-workers *ARGS: build
     go run ./cmd/bench workers -kraftgo bin/kraftgo {{ARGS}}
 
+# the CPU time of consume and produce for 100,000 records, with searches, schemas, JSON and CSV (needs kcat)
+[group('benchmarks')]
+bench-records *ARGS: build
+    go run ./cmd/bench records -kraftgo bin/kraftgo {{ARGS}}
+
 # the time from the join of a second instance of Kafka Streams to its first record, ours and Kafka's (needs Java and Maven)
 [group('benchmarks')]
 bench-streams JOINS="5":

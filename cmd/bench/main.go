@@ -32,6 +32,7 @@
 //	bench growth                 how long one node takes with more and more topics, offsets, groups and members
 //	bench shares                 share groups: rate and CPU, the pause after a broker's death, and what groups and records in flight cost
 //	bench workers                how much faster than one consumer the members of a queue are, with Java, librdkafka and franz-go
+//	bench records                the CPU time of consume and produce, with searches, schemas, JSON and CSV, beside kcat
 //	bench backup                 what a backup costs producers; the rate and memory of a backup and a restore
 //	bench tiering                reads of tiered records, also beside Kafka; start and failover with many
 //	bench schemas                lookups, registrations and failover of the schema registry; the cost of validating records
@@ -69,9 +70,10 @@ func main() {
 		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "sick": sickCommand, "flood": floodCommand,
 		"libraries": librariesCommand, "franz-go-pauses": franzCommand, "headline": headlineCommand, "perf-test": perfTestCommand, "transact": transactCommand, "clouddisk": cloudDiskCommand,
 		"zones": zonesCommand, "sparse": sparseCommand, "franz-go-paced": franzPacedCommand, "workers": workersCommand, "franz-go-workers": franzWorkersCommand,
+		"records": recordsCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|zones|sick|flood|footprint|idle|scale|sparse|growth|shares|workers|backup|tiering|schemas [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|zones|sick|flood|footprint|idle|scale|sparse|growth|shares|workers|records|backup|tiering|schemas [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {
