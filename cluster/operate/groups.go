@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -42,7 +40,11 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	return groups, c.countMembers(ctx, groups)
+	counts, err := c.CountMembers(ctx, groups...)
+	for i := range groups {
+		groups[i].Members = counts[groups[i].Group]
+	}
+	return groups, err
 }
 
 // listGroups is Groups without the number of members.
@@ -66,79 +68,6 @@ func (c *Client) listGroups(ctx context.Context) ([]Group, error) {
 	}
 	slices.SortFunc(out, func(a, b Group) int { return strings.Compare(a.Group, b.Group) })
 	return out, nil
-}
-
-// maxGroupsPerRequest is how many groups one request describes. It is bounded because the response
-// has all members of these groups with their assignments.
-const maxGroupsPerRequest = 1000
-
-// countMembers sets Members of some groups. It sends no requests about empty groups.
-func (c *Client) countMembers(ctx context.Context, groups []Group) error {
-	byType := map[GroupType][]*Group{}
-	for i := range groups {
-		if state := strings.ToLower(groups[i].State); state != "empty" && state != "dead" {
-			byType[groups[i].Type] = append(byType[groups[i].Type], &groups[i])
-		}
-	}
-	for _, groupType := range slices.Sorted(maps.Keys(byType)) {
-		for batch := range slices.Chunk(byType[groupType], maxGroupsPerRequest) {
-			names := make([]string, len(batch))
-			for i, g := range batch {
-				names[i] = g.Group
-			}
-			counts, err := c.memberCounts(ctx, groupType, names)
-			if err != nil {
-				return err
-			}
-			for _, g := range batch {
-				g.Members = counts[g.Group]
-			}
-		}
-	}
-	return nil
-}
-
-// memberCounts returns the number of members of some groups, by name. All must have the given type.
-// A group that was deleted meanwhile has none.
-func (c *Client) memberCounts(ctx context.Context, groupType GroupType, names []string) (map[string]int, error) {
-	out := map[string]int{}
-	var first error
-	count := func(group string, members int, err error, message string) {
-		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-			first = cmp.Or(first, WrapAnswer("describe group "+group, err, message))
-		}
-		out[group] = members
-	}
-	var err error
-	switch groupType {
-	case ClassicGroup:
-		var answers kadm.DescribedGroups
-		answers, err = c.admin.DescribeGroups(ctx, names...)
-		for _, g := range answers {
-			count(g.Group, len(g.Members), g.Err, g.ErrMessage)
-		}
-	case ConsumerGroup:
-		var answers kadm.DescribedConsumerGroups
-		answers, err = c.admin.DescribeConsumerGroups(ctx, names...)
-		for name, g := range answers {
-			count(name, len(g.Members), g.Err, "")
-		}
-	case ShareGroup:
-		var answers kadm.DescribedShareGroups
-		answers, err = c.admin.DescribeShareGroups(ctx, names...)
-		for name, g := range answers {
-			count(name, len(g.Members), g.Err, "")
-		}
-	case StreamsGroup:
-		var answers []describedStreamsGroup
-		answers, _, err = c.askStreamsGroups(ctx, names...)
-		for _, g := range answers {
-			if g.ErrorCode != kerr.TopicAuthorizationFailed.Code { // the group is listed without the right on its topics
-				count(g.Group, len(g.Members), kerr.ErrorForCode(g.ErrorCode), "")
-			}
-		}
-	}
-	return out, cmp.Or(first, WrapError("describe groups", err))
 }
 
 // GroupDescription is a group with its members and its committed offsets.
@@ -180,34 +109,10 @@ const (
 	MemberAway    MemberProgress = "away"     // a static member has stopped, and keeps its partitions until its session ends
 )
 
-func newConsumerMember(m kadm.ConsumerGroupMember, targetEpoch int32) GroupMember {
-	out := newGroupMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, m.Assignment)
-	out.Target, out.Protocol, out.Progress = sortedPartitions(m.TargetAssignment), ConsumerGroup, MemberDone
-	if m.MemberType == 0 {
-		out.Protocol = ClassicGroup
-	}
-	switch {
-	case m.MemberEpoch < 0:
-		out.Progress = MemberAway
-	case m.MemberEpoch < targetEpoch:
-		out.Progress = MemberHoldsUp
-	case !maps.EqualFunc(out.Assignment, out.Target, slices.Equal):
-		out.Progress = MemberWaits
-	}
-	return out
-}
-
-func sortedPartitions(set kadm.TopicsSet) map[string][]int32 {
-	out := map[string][]int32{}
-	for topic, partitions := range set {
-		out[topic] = slices.Sorted(maps.Keys(partitions))
-	}
-	return out
-}
-
-// GroupPartition is a partition for which the group has committed an offset, or that is assigned to
-// a member. In a share group, Committed is the start offset, below which all records are finished,
-// and Lag counts the records that are not finished.
+// GroupPartition is a partition for which the group has committed an offset, that is assigned to
+// a member, or that has records and is in a topic in which the group has other offsets. In a share group,
+// Committed is the start offset, below which all records are finished, and Lag counts the records that
+// are not finished.
 type GroupPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -219,7 +124,10 @@ type GroupPartition struct {
 	BehindMillis *int64 `json:"behindMillis,omitempty"`
 	Owner        string `json:"owner,omitempty"` // the member that the partition is assigned to
 	// Uncommitted is the number of records in the partition if Committed is nil, and otherwise 0.
+	// The lag is at most that, depending on where the group's consumers have begun.
 	Uncommitted int64 `json:"uncommitted,omitempty"`
+	// Failure says why the lag or its age is missing, if a request has failed for another reason than permissions.
+	Failure string `json:"failure,omitempty"`
 	// Share and Problem are set only in a share group of kraftgo. BehindMillis is then set too if
 	// a record is not finished.
 	Share   *ShareRecords `json:"share,omitempty"`
@@ -231,6 +139,8 @@ type GroupPartition struct {
 	Holders *[]share.Holding `json:"holders,omitempty"`
 
 	hasRecentLoss bool
+	isDeleted     bool // the partition does not exist any more, and so has no lag
+	isInferred    bool // it is listed only for the offsets in other partitions of its topic
 }
 
 // DescribeGroups describes groups, in the order of names. It is an error if one does not exist.
@@ -247,7 +157,7 @@ func (c *Client) DescribeGroups(ctx context.Context, names ...string) ([]GroupDe
 		}
 		chosen = append(chosen, groups[i])
 	}
-	return c.describeGroups(ctx, chosen)
+	return c.describeGroups(ctx, chosen, false)
 }
 
 // refuseUnlistedGroup returns the Error for a group that the brokers do not list. The group does
@@ -286,17 +196,23 @@ func (c *Client) DescribeAllGroups(ctx context.Context) ([]GroupDescription, err
 	if err != nil {
 		return nil, err
 	}
-	return c.describeGroups(ctx, groups)
+	return c.describeGroups(ctx, groups, true)
 }
 
-func (c *Client) describeGroups(ctx context.Context, groups []Group) ([]GroupDescription, error) {
+// describeGroups fails if one of the groups cannot be described. With skipsDeleted, it leaves out those that
+// do not exist any more.
+func (c *Client) describeGroups(ctx context.Context, groups []Group, skipsDeleted bool) ([]GroupDescription, error) {
 	out := []GroupDescription{}
-	for _, g := range groups {
-		d, err := c.DescribeGroup(ctx, g)
-		if err != nil {
+	for _, g := range c.readGroups(ctx, groups, func(Group) bool { return true }) {
+		// A group that has changed its type is missing too, but still has its offsets.
+		if skipsDeleted && g.isMissing() && len(g.Offsets) == 0 {
+			continue
+		}
+		if err := cmp.Or(g.err, g.offsetsErr); err != nil {
 			return nil, err
 		}
-		out = append(out, d)
+		c.addProblem(ctx, &g.describedGroup)
+		out = append(out, g.GroupDescription)
 	}
 	return out, nil
 }
@@ -304,177 +220,11 @@ func (c *Client) describeGroups(ctx context.Context, groups []Group) ([]GroupDes
 // DescribeGroup describes a group whose name and type are known. Unlike [Client.DescribeGroups], it does
 // not need an answer from every broker.
 func (c *Client) DescribeGroup(ctx context.Context, g Group) (GroupDescription, error) {
-	d, err := c.DescribeMembers(ctx, g)
+	described, err := c.describeGroups(ctx, []Group{g}, false)
 	if err != nil {
-		return d, err
+		return newDescribedGroup(g).GroupDescription, err
 	}
-	if d.Type != ShareGroup {
-		err = c.addOffsets(ctx, &d)
-	} else if d.Offsets, err = c.sharePartitions(ctx, d.Group); err == nil {
-		err = c.addShareEnds(ctx, d.Offsets)
-	}
-	return d, err
-}
-
-// DescribeMembers is [Client.DescribeGroup] without the Offsets.
-func (c *Client) DescribeMembers(ctx context.Context, group Group) (GroupDescription, error) {
-	out := GroupDescription{Group: group.Group, Type: group.Type, State: group.State, Members: []GroupMember{}, Offsets: []GroupPartition{}}
-	doing := "describe group " + group.Group
-	switch group.Type {
-	case ClassicGroup:
-		answers, err := c.admin.DescribeGroups(ctx, group.Group)
-		g := answers[group.Group]
-		if err = errors.Join(err, g.Err); err != nil {
-			return out, WrapAnswer(doing, err, g.ErrMessage)
-		}
-		out.State, out.Assignor, out.Coordinator = g.State, g.Protocol, g.Coordinator.NodeID
-		for _, m := range g.Members {
-			out.Members = append(out.Members, newClassicMember(m))
-		}
-	case ConsumerGroup:
-		answers, err := c.admin.DescribeConsumerGroups(ctx, group.Group)
-		g := answers[group.Group]
-		if err = errors.Join(err, g.Err); err != nil {
-			return out, WrapError(doing, err)
-		}
-		out.State, out.Assignor, out.Coordinator = g.State, g.AssignorName, g.Coordinator.NodeID
-		for _, m := range g.Members {
-			out.Members = append(out.Members, newConsumerMember(m, g.AssignmentEpoch))
-		}
-	case ShareGroup:
-		answers, err := c.admin.DescribeShareGroups(ctx, group.Group)
-		g := answers[group.Group]
-		if err = errors.Join(err, g.Err); err != nil {
-			return out, WrapError(doing, err)
-		}
-		out.State, out.Assignor, out.Coordinator = g.GroupState, g.Assignor, g.Coordinator.NodeID
-		for _, m := range g.Members {
-			out.Members = append(out.Members, newGroupMember(m.MemberID, nil, m.ClientID, m.ClientHost, m.Assignment))
-		}
-	case StreamsGroup:
-		return out, c.describeStreamsGroup(ctx, &out)
-	}
-	return out, nil
-}
-
-func newClassicMember(m kadm.DescribedGroupMember) GroupMember {
-	assignment := kadm.TopicsSet{}
-	if assigned, ok := m.Assigned.AsConsumer(); ok {
-		for _, t := range assigned.Topics {
-			assignment.Add(t.Topic, t.Partitions...)
-		}
-	}
-	return newGroupMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assignment)
-}
-
-// groupMembers returns the members of some groups, by name. Groups that cannot be described are left
-// out.
-func (c *Client) groupMembers(ctx context.Context, names []string) map[string][]GroupMember {
-	out := map[string][]GroupMember{}
-	classic, _ := c.admin.DescribeGroups(ctx, names...) // has the answers of the other coordinators after an error
-	var others []string
-	for name, g := range classic {
-		if errors.Is(g.Err, kerr.GroupIDNotFound) || g.State == "Dead" {
-			others = append(others, name)
-		}
-		for _, m := range g.Members {
-			out[name] = append(out[name], newClassicMember(m))
-		}
-	}
-	if len(others) > 0 {
-		consumers, _ := c.admin.DescribeConsumerGroups(ctx, others...) // fails on brokers without such groups
-		for name, g := range consumers {
-			for _, m := range g.Members {
-				out[name] = append(out[name], newGroupMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, m.Assignment))
-			}
-		}
-		if others = slices.DeleteFunc(others, func(name string) bool { return !errors.Is(consumers[name].Err, kerr.GroupIDNotFound) }); len(others) > 0 {
-			groups, _, _ := c.askStreamsGroups(ctx, others...) // fails on brokers without such groups
-			for i, g := range groups {
-				out[g.Group] = c.streamsMembers(ctx, &groups[i])
-			}
-		}
-	}
-	return out
-}
-
-func newGroupMember(id string, instance *string, client, host string, assignment kadm.TopicsSet) GroupMember {
-	out := GroupMember{Member: id, Client: client, Host: host, Assignment: sortedPartitions(assignment)}
-	if instance != nil {
-		out.Instance = *instance
-	}
-	return out
-}
-
-// addOffsets sets a group's Offsets: the committed offsets, the ends of the partitions, and the
-// lag.
-func (c *Client) addOffsets(ctx context.Context, g *GroupDescription) error {
-	doing := "look up the offsets of group " + g.Group
-	committed, err := c.admin.FetchOffsets(ctx, g.Group)
-	if err != nil {
-		return WrapError(doing, err)
-	}
-	for _, o := range committed.Sorted() {
-		if o.Err != nil {
-			return WrapError(doing, o.Err)
-		}
-	}
-	g.Offsets = groupPartitions(committed, g.Members)
-	return c.addLag(ctx, g.Offsets)
-}
-
-// groupPartitions returns the partitions for which a group has committed an offset or that are
-// assigned to its members, sorted by topic and partition.
-func groupPartitions(committed kadm.OffsetResponses, members []GroupMember) []GroupPartition {
-	byPartition := map[TopicPartition]*GroupPartition{}
-	entry := func(topic string, partition int32) *GroupPartition {
-		at := TopicPartition{topic, partition}
-		if byPartition[at] == nil {
-			byPartition[at] = &GroupPartition{Topic: topic, Partition: partition}
-		}
-		return byPartition[at]
-	}
-	committed.Each(func(o kadm.OffsetResponse) {
-		if o.At >= 0 {
-			entry(o.Topic, o.Partition).Committed = &o.At
-		}
-	})
-	for _, m := range members {
-		for topic, partitions := range m.Target {
-			for _, p := range partitions {
-				if m.Tasks != nil { // a member that has died before it got its tasks leaves them without an owner
-					entry(topic, p)
-				}
-			}
-		}
-		for topic, partitions := range m.Assignment {
-			for _, p := range partitions {
-				entry(topic, p).Owner = m.Member
-			}
-		}
-	}
-	out := []GroupPartition{}
-	for _, at := range slices.SortedFunc(maps.Keys(byPartition), TopicPartition.Compare) {
-		out = append(out, *byPartition[at])
-	}
-	return out
-}
-
-// addEnds sets End and Lag. Both stay nil if the topic was deleted or the partition has no leader.
-// Lag also stays nil if no offset is committed.
-func addEnds(partitions []GroupPartition, ends kadm.ListedOffsets) {
-	for i := range partitions {
-		p := &partitions[i]
-		end, ok := ends.Lookup(p.Topic, p.Partition)
-		if !ok || end.Err != nil {
-			continue
-		}
-		p.End = &end.Offset
-		if p.Committed != nil {
-			lag := max(0, end.Offset-*p.Committed)
-			p.Lag = &lag
-		}
-	}
+	return described[0], nil
 }
 
 // DeleteGroups deletes groups with their offsets. It returns for each name why the group was not

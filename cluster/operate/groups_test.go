@@ -13,17 +13,11 @@ import (
 func TestGroupPartitions(t *testing.T) {
 	committed := newOffsetResponses(kadm.Offset{Topic: "b", Partition: 0, At: 5}, kadm.Offset{Topic: "a", Partition: 2, At: 7}, kadm.Offset{Topic: "a", Partition: 3, At: -1})
 	members := []GroupMember{{Member: "m", Assignment: map[string][]int32{"a": {2, 10}}}}
-	ends := kadm.ListedOffsets{}
-	for _, o := range []kadm.ListedOffset{
-		{Topic: "a", Partition: 2, Offset: 10}, {Topic: "a", Partition: 10, Offset: 4}, {Topic: "b", Partition: 0, Err: errors.New("no leader")},
-	} {
-		if ends[o.Topic] == nil {
-			ends[o.Topic] = map[int32]kadm.ListedOffset{}
-		}
-		ends[o.Topic][o.Partition] = o
-	}
+	ends := map[TopicPartition]listedOffset{{"a", 2}: {offset: 10}, {"a", 10}: {offset: 4}, {"b", 0}: {err: errors.New("no leader")}}
 	partitions := groupPartitions(committed, members)
-	addEnds(partitions, ends)
+	for i := range partitions {
+		partitions[i].setEnd(ends[partitions[i].at()])
+	}
 	text := func(n *int64) string {
 		if n == nil {
 			return "-"

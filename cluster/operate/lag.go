@@ -3,58 +3,72 @@ package operate
 import (
 	"cmp"
 	"context"
-	"maps"
+	"errors"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/storage/backlog"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// GroupLag is how far a group is behind the ends of the partitions for which it has committed
-// offsets.
+// GroupLag is how far a group is behind the ends of its partitions.
 type GroupLag struct {
-	Records int64 `json:"lag"` // that the group has not read, in all partitions together
+	Records int64 `json:"lag"` // that the group has not read, in all partitions with a committed offset
+	// IsPartial says that the lag of some partitions is not known, so that Records is a lower bound.
+	IsPartial bool `json:"partial,omitempty"`
 	// BehindMillis is the age of the oldest record that the group has not read. It is 0 if the
 	// group has read all records, or if the age is not known.
 	BehindMillis int64 `json:"behindMillis"`
 	// IsBehindUnknown says that BehindMillis is 0 because the age is not known.
 	IsBehindUnknown bool `json:"behindUnknown,omitempty"`
-	// Uncommitted counts all records in the partitions that are assigned to members, and for which the
-	// group has never committed. How many of them the members have read or skipped is not known.
+	// IsBehindPartial says that the age in some partitions is not known, so that BehindMillis is a lower bound.
+	IsBehindPartial bool `json:"behindPartial,omitempty"`
+	// Failure is the first of the failures that have left the lag or its age incomplete.
+	Failure string `json:"failure,omitempty"`
+	// Uncommitted counts all records in the group's partitions without a committed offset. How many of
+	// them its consumers have read or skipped is not known. So the lag is up to that much above Records.
 	Uncommitted int64 `json:"uncommitted,omitempty"`
 	// Share is set only for a share group of kraftgo.
 	Share *ShareRecords `json:"share,omitempty"`
 }
 
+// Lags returns the lags of some listed groups, by name. A group whose offsets cannot be read has an
+// error instead.
+func (c *Client) Lags(ctx context.Context, groups ...Group) (map[string]GroupLag, map[string]error) {
+	// Members matter only for their partitions without an offset, which a share group does not have.
+	readings := c.readGroups(ctx, groups, func(g Group) bool { return g.mayHaveMembers() && g.Type != ShareGroup })
+	described := make([]GroupDescription, len(readings))
+	for i, r := range readings {
+		described[i] = r.GroupDescription
+	}
+	c.addBehindMillis(ctx, described)
+	lags, errs := map[string]GroupLag{}, map[string]error{}
+	for _, r := range readings {
+		if r.offsetsErr != nil {
+			errs[r.Group] = r.offsetsErr
+			continue
+		}
+		partitions := r.Offsets
+		if r.err != nil && !r.isMissing() { // this stands for the partitions that only the members know
+			partitions = append(partitions, GroupPartition{Failure: failureText(r.err)})
+		}
+		lags[r.Group] = sumLag(partitions)
+	}
+	return lags, errs
+}
+
 // GroupLags returns the lags of some groups, by name. Groups whose offsets cannot be read are left
 // out.
 func (c *Client) GroupLags(ctx context.Context, groups ...string) (map[string]GroupLag, error) {
-	var all []GroupPartition
-	lengths := map[string]int{}
-	var names []string
-	for batch := range slices.Chunk(groups, maxGroupsPerRequest) {
-		members := c.groupMembers(ctx, batch)
-		for name, answer := range c.admin.FetchManyOffsets(ctx, batch...) {
-			if answer.Err != nil {
-				continue
-			}
-			partitions := groupPartitions(answer.Fetched, members[name])
-			names, lengths[name], all = append(names, name), len(partitions), append(all, partitions...)
-		}
-	}
-	if err := c.addLag(ctx, all); err != nil {
-		return nil, err
-	}
-	if err := c.addBehindMillis(ctx, all); err != nil {
-		return nil, err
-	}
-	out := map[string]GroupLag{}
-	for _, name := range names {
-		out[name] = sumLag(all[:lengths[name]])
-		all = all[lengths[name]:]
-	}
-	return out, nil
+	return c.readableLags(ctx, groupsNamed(groups, ""))
+}
+
+func (c *Client) readableLags(ctx context.Context, groups []Group) (map[string]GroupLag, error) {
+	lags, _ := c.Lags(ctx, groups...)
+	return lags, WrapError("look up lags", ctx.Err())
 }
 
 // Lag returns the lag of the group in all its partitions.
@@ -65,101 +79,178 @@ func sumLag(partitions []GroupPartition) (sum GroupLag) {
 	var oldest backlog.Oldest
 	for _, p := range partitions {
 		sum.Uncommitted += p.Uncommitted
+		sum.Failure = cmp.Or(sum.Failure, p.Failure)
 		if p.Share != nil {
 			sum.Share = cmp.Or(sum.Share, &ShareRecords{})
 			sum.Share.add(*p.Share)
 		}
+		isLagUnknown := p.Lag == nil && !p.isDeleted && (p.End == nil || p.Failure != "")
+		sum.IsPartial = sum.IsPartial || isLagUnknown
 		if p.Lag != nil {
 			sum.Records += *p.Lag
 		}
 		if p.BehindMillis != nil {
 			oldest.Add(time.Duration(*p.BehindMillis)*time.Millisecond, true)
-		} else if p.Lag != nil && *p.Lag > 0 {
+		} else if isLagUnknown || p.Uncommitted > 0 || p.Lag != nil && *p.Lag > 0 {
 			oldest.HasUnknown = true
 		}
 	}
-	sum.BehindMillis, sum.IsBehindUnknown = oldest.Age.Milliseconds(), !oldest.IsKnown()
+	sum.BehindMillis = oldest.Age.Milliseconds()
+	sum.IsBehindUnknown, sum.IsBehindPartial = !oldest.IsKnown(), oldest.HasUnknown
 	return sum
 }
 
-// AddBehindMillis sets the field BehindMillis of each partition in the Offsets of the groups.
-func (c *Client) AddBehindMillis(ctx context.Context, groups []GroupDescription) error {
+func (p GroupPartition) at() TopicPartition { return TopicPartition{p.Topic, p.Partition} }
+
+// noteFailure sets Failure, unless err is nil. The parameter doing lacks the partition's name at its end.
+func (p *GroupPartition) noteFailure(doing string, err error) {
+	if err != nil {
+		p.Failure = cmp.Or(p.Failure, failureText(WrapError(doing+" "+p.at().logName(), err)))
+	}
+}
+
+// failureText returns "" for a missing permission. What a user may not see is unknown, but nothing has failed.
+func failureText(err error) string {
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return ""
+	}
+	return err.Error()
+}
+
+// addLags sets End, Lag and Uncommitted in the Offsets of groups. It adds the partitions in which a group may
+// be stuck before its first commit.
+func (c *Client) addLags(ctx context.Context, groups []*GroupDescription) {
+	var names []string
 	for _, g := range groups {
-		if err := c.addBehindMillis(ctx, g.Offsets); err != nil {
-			return err
+		for _, p := range g.Offsets {
+			names = append(names, p.Topic)
 		}
 	}
-	return nil
-}
-
-// addLag sets the fields End, Lag and Uncommitted of partitions.
-func (c *Client) addLag(ctx context.Context, partitions []GroupPartition) error {
-	if len(partitions) == 0 {
-		return nil
-	}
-	topics := map[string]bool{}
-	for _, p := range partitions {
-		topics[p.Topic] = true
-	}
-	ends, err := c.admin.ListEndOffsets(ctx, slices.Sorted(maps.Keys(topics))...)
-	if err != nil && len(ends) == 0 {
-		return WrapError("look up ends", err)
-	}
-	addEnds(partitions, ends)
-	c.addUncommitted(ctx, partitions)
-	return nil
-}
-
-// addUncommitted sets the field Uncommitted of partitions. It stays 0 if the leader does not answer.
-func (c *Client) addUncommitted(ctx context.Context, partitions []GroupPartition) {
-	topics := map[string]bool{}
-	for _, p := range partitions {
-		if p.Committed == nil && p.End != nil && *p.End > 0 {
-			topics[p.Topic] = true
+	topics, topicsErr := c.lookUpTopics(ctx, slices.Compact(names))
+	ends := c.listEnds(ctx, topics)
+	var uncommitted []TopicPartition
+	for _, g := range groups {
+		if g.Type != ShareGroup {
+			g.Offsets = withOtherPartitions(g.Offsets, topics)
+		}
+		for i := range g.Offsets {
+			p := &g.Offsets[i]
+			end, exists := ends[p.at()]
+			if !exists {
+				end.err = cmp.Or(topicsErr, topics[p.Topic].Err, error(kerr.UnknownTopicOrPartition))
+				p.isDeleted = errors.Is(end.err, kerr.UnknownTopicOrPartition)
+			}
+			p.setEnd(end)
+			if g.Type != ShareGroup && p.Committed == nil && p.End != nil && *p.End > 0 {
+				uncommitted = append(uncommitted, p.at())
+			}
 		}
 	}
-	if len(topics) == 0 {
+	starts := c.listOffsets(ctx, uncommitted, atLogStart)
+	for _, g := range groups {
+		if g.Type != ShareGroup {
+			g.Offsets = withUncommitted(g.Offsets, starts)
+		}
+	}
+}
+
+// listEnds does not ask about partitions without a leader. The client library would retry them for seconds, and
+// leave no time for the ages in the others.
+func (c *Client) listEnds(ctx context.Context, topics kadm.TopicDetails) map[TopicPartition]listedOffset {
+	var led, leaderless []TopicPartition
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if at := (TopicPartition{p.Topic, p.Partition}); p.Leader >= 0 {
+			led = append(led, at)
+		} else {
+			leaderless = append(leaderless, at)
+		}
+	})
+	ends := c.listOffsets(ctx, led, atLogEnd)
+	for _, at := range leaderless {
+		ends[at] = listedOffset{err: kerr.LeaderNotAvailable}
+	}
+	return ends
+}
+
+// withOtherPartitions adds all partitions of the topics in which a group has an offset. A consumer that fails
+// at its first record commits nothing there, and between its restarts it has no assignment either.
+func withOtherPartitions(partitions []GroupPartition, topics kadm.TopicDetails) []GroupPartition {
+	isListed, isRead := map[TopicPartition]bool{}, kadm.TopicDetails{}
+	for _, p := range partitions {
+		isListed[p.at()] = true
+		if p.Committed != nil {
+			isRead[p.Topic] = topics[p.Topic]
+		}
+	}
+	for _, at := range partitionsOf(isRead) {
+		if !isListed[at] {
+			partitions = append(partitions, GroupPartition{Topic: at.Topic, Partition: at.Partition, isInferred: true})
+		}
+	}
+	slices.SortFunc(partitions, func(a, b GroupPartition) int { return a.at().Compare(b.at()) })
+	return partitions
+}
+
+// setEnd sets End, and Lag if there is an offset.
+func (p *GroupPartition) setEnd(end listedOffset) {
+	if end.err != nil {
+		if !p.isDeleted {
+			p.noteFailure("look up the end of", end.err)
+		}
 		return
 	}
-	starts, _ := c.admin.ListStartOffsets(ctx, slices.Sorted(maps.Keys(topics))...) // has the answers of the other leaders after an error
-	for i, p := range partitions {
-		if start, ok := starts.Lookup(p.Topic, p.Partition); ok && start.Err == nil && p.Committed == nil && p.End != nil {
-			partitions[i].Uncommitted = max(0, *p.End-start.Offset)
-		}
+	p.End = &end.offset
+	// The coordinator of a share group reports a lag without the records that are finished.
+	if p.Committed != nil && p.Lag == nil {
+		p.Lag = new(max(0, end.offset-*p.Committed))
 	}
 }
 
-// addBehindMillis sets the field BehindMillis of partitions. It needs the Lag that addLag sets.
-func (c *Client) addBehindMillis(ctx context.Context, partitions []GroupPartition) error {
-	searches := newUnreadSearches(partitions)
-	if err := c.searchUnread(ctx, searches); err != nil {
-		return err
-	}
-	now := time.Now()
+// withUncommitted sets Uncommitted, and removes the partitions of withOtherPartitions that have no records.
+func withUncommitted(partitions []GroupPartition, starts map[TopicPartition]listedOffset) []GroupPartition {
 	for i := range partitions {
 		p := &partitions[i]
-		if p.Committed == nil || p.hasReportedAge() {
+		start, ok := starts[p.at()]
+		if !ok || p.Committed != nil || p.End == nil {
 			continue
 		}
-		if p.Lag != nil && *p.Lag == 0 {
-			p.BehindMillis = new(int64)
-		} else if s := searches[partitionOffset{TopicPartition{p.Topic, p.Partition}, *p.Committed}]; s != nil {
-			p.setBehind(s.Since(s.end), now)
+		if p.noteFailure("look up the start of", start.err); start.err == nil {
+			p.Uncommitted = max(0, *p.End-start.offset)
 		}
 	}
+	return slices.DeleteFunc(partitions, func(p GroupPartition) bool {
+		return p.isInferred && p.End != nil && p.Failure == "" && p.Uncommitted == 0
+	})
+}
+
+// AddBehindMillis sets the field BehindMillis of each partition in the Offsets of the groups, or Failure if
+// its leader does not answer. The error is always nil.
+func (c *Client) AddBehindMillis(ctx context.Context, groups []GroupDescription) error {
+	c.addBehindMillis(ctx, groups)
 	return nil
 }
 
-// newUnreadSearches returns a search for each partition that has a lag of unknown age.
-func newUnreadSearches(partitions []GroupPartition) map[partitionOffset]*unreadSearch {
-	searches := map[partitionOffset]*unreadSearch{}
-	for _, p := range partitions {
-		if p.Lag != nil && *p.Lag > 0 && p.End != nil && !p.hasReportedAge() {
-			from := partitionOffset{TopicPartition{p.Topic, p.Partition}, *p.Committed}
-			searches[from] = &unreadSearch{backlog.Search{Next: wire.Offset(from.offset)}, from, wire.Offset(*p.End)}
+func (c *Client) addBehindMillis(ctx context.Context, groups []GroupDescription) {
+	searches := unreadSearches{}
+	for _, g := range groups {
+		searches.add(g.Offsets)
+	}
+	c.searchUnread(ctx, searches)
+	now := time.Now()
+	for _, g := range groups {
+		for i := range g.Offsets {
+			p := &g.Offsets[i]
+			if p.Committed == nil || p.hasReportedAge() {
+				continue
+			}
+			if p.Lag != nil && *p.Lag == 0 {
+				p.BehindMillis = new(int64)
+			} else if s := searches[partitionOffset{p.at(), *p.Committed}]; s != nil {
+				p.setBehind(s.since, now)
+				p.noteFailure("look up the first unread record of", s.err)
+			}
 		}
 	}
-	return searches
 }
 
 // hasReportedAge reports whether BehindMillis comes from the coordinator of a share group.

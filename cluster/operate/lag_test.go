@@ -41,7 +41,7 @@ func TestTimestampOfTheFirstUnreadRecord(t *testing.T) {
 			answer.RecordBatches = b.AppendTo(answer.RecordBatches)
 			answer.LastStableOffset += 11
 		}
-		s := unreadSearch{Search: backlog.Search{Next: 5}}
+		s := fetchSearch{unreadSearch: &unreadSearch{}, Search: backlog.Search{Next: 5}}
 		hasEnded := s.readAnswer(&answer, fetchCommitted)
 		if got := s.Since(wire.Offset(answer.LastStableOffset)); !hasEnded || got != c.want {
 			t.Errorf("%s: got %d, %v; want %d", name, got, hasEnded, c.want)

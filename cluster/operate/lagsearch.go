@@ -3,13 +3,13 @@ package operate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/storage/backlog"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -21,127 +21,85 @@ type partitionOffset struct {
 
 // unreadSearch looks for the first unread record after a committed offset.
 type unreadSearch struct {
-	backlog.Search
 	from partitionOffset
 	end  wire.Offset // the high watermark from which the lag was computed
+
+	since wire.Timestamp // the result, for backlog.Age
+	err   error          // why there is no result
 }
 
-// The isolation levels of a fetch.
-const (
-	fetchUncommitted int8 = 0
-	fetchCommitted   int8 = 1
-)
+// unreadSearches has one search for all groups that are at the same offset.
+type unreadSearches map[partitionOffset]*unreadSearch
 
-// searchUnread runs some searches. Those whose leader does not answer stay unfinished.
-func (c *Client) searchUnread(ctx context.Context, searches map[partitionOffset]*unreadSearch) error {
-	if len(searches) == 0 {
-		return nil
-	}
-	metadata, err := c.allTopics(ctx)
-	if err != nil {
-		return WrapError("look up the leaders of partitions", err)
-	}
-	byLeader := map[int32][]*unreadSearch{}
-	for p, s := range searches {
-		if leader := metadata.Topics[p.Topic].Partitions[p.Partition].Leader; leader >= 0 {
-			byLeader[leader] = append(byLeader[leader], s)
+// add adds a search for each partition that has a lag of unknown age.
+func (searches unreadSearches) add(partitions []GroupPartition) {
+	for _, p := range partitions {
+		if p.Lag != nil && *p.Lag > 0 && p.Committed != nil && p.End != nil && !p.hasReportedAge() {
+			from := partitionOffset{p.at(), *p.Committed}
+			searches[from] = &unreadSearch{from: from, end: wire.Offset(*p.End), since: wire.NoTimestamp}
 		}
 	}
-	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
-		c.searchAtLeader(ctx, leader, metadata.Topics, byLeader[leader])
-	}
-	return nil
 }
 
-func (c *Client) searchAtLeader(ctx context.Context, leader int32, topics kadm.TopicDetails, searches []*unreadSearch) {
-	slices.SortFunc(searches, func(a, b *unreadSearch) int {
-		return cmp.Or(a.from.Compare(b.from.TopicPartition), cmp.Compare(a.Next, b.Next))
+// searchUnread gives each search a result or an error. It asks the leaders, and fetches records only where
+// these do not know the call.
+func (c *Client) searchUnread(ctx context.Context, searches unreadSearches) {
+	open := map[TopicPartition][]*unreadSearch{}
+	// The lowest offsets come first, since the oldest records matter most if the time runs out.
+	byOffset := func(a, b *unreadSearch) int { return cmp.Compare(a.from.offset, b.from.offset) }
+	for _, s := range slices.SortedFunc(maps.Values(searches), byOffset) {
+		open[s.from.TopicPartition] = append(open[s.from.TopicPartition], s)
+	}
+	var unanswered []*unreadSearch
+	for len(open) > 0 {
+		unanswered = append(unanswered, c.askLeaders(ctx, open)...)
+	}
+	c.searchByFetching(ctx, unanswered)
+}
+
+// askLeaders sends one request to each leader. It removes at least one search from open, and returns those
+// that need a fetch.
+func (c *Client) askLeaders(ctx context.Context, open map[TopicPartition][]*unreadSearch) (unanswered []*unreadSearch) {
+	partitions := slices.Collect(maps.Keys(open))
+	answers := c.listOffsetsWithTags(ctx, partitions, atLogEnd, func(at TopicPartition, tags *kmsg.Tags) {
+		offsets := make([]wire.Offset, len(open[at]))
+		for i, s := range open[at] {
+			offsets[i] = wire.Offset(s.from.offset)
+		}
+		admincall.Unread.Request.Set(tags, offsets)
 	})
-	// Only the first level lists the aborted transactions, and only the second returns open ones.
-	for _, isolation := range []int8{fetchCommitted, fetchUncommitted} {
-		remaining := slices.DeleteFunc(slices.Clone(searches), func(s *unreadSearch) bool { return s.IsFound || s.Next >= s.end })
-		for hasProgress := true; hasProgress && len(remaining) > 0; {
-			answers, err := c.fetchUnread(ctx, leader, topics, remaining, isolation)
-			if err != nil {
-				return
+	hasProgress := false
+	for _, at := range partitions {
+		answer, searches := answers[at], open[at]
+		timestamps, err := admincall.Unread.Response.Get(&answer.tags)
+		switch err = cmp.Or(answer.err, err); {
+		case errors.Is(err, admincall.ErrAbsent):
+			unanswered = append(unanswered, searches...)
+			searches = nil
+		case err != nil:
+			for _, s := range searches {
+				s.err = err
 			}
-			hasProgress = false
-			remaining = slices.DeleteFunc(remaining, func(s *unreadSearch) bool {
-				before := s.Next
-				hasEnded := answers[s] != nil && s.readAnswer(answers[s], isolation)
-				hasProgress = hasProgress || hasEnded || s.Next > before
-				return hasEnded
-			})
+			searches = nil
+		default:
+			timestamps = timestamps[:min(len(timestamps), len(searches))]
+			for i, since := range timestamps {
+				if since == nil {
+					unanswered = append(unanswered, searches[i])
+				} else {
+					searches[i].since = *since
+				}
+			}
+			searches = searches[len(timestamps):]
+		}
+		hasProgress = hasProgress || len(searches) < len(open[at])
+		if open[at] = searches; len(searches) == 0 {
+			delete(open, at)
 		}
 	}
-}
-
-// readAnswer continues the search, and reports whether it has ended at this isolation level.
-func (s *unreadSearch) readAnswer(p *kmsg.FetchResponseTopicPartition, isolation int8) bool {
-	if p.ErrorCode != 0 {
-		return true
+	if !hasProgress { // a further request would fare no better
+		unanswered = slices.Concat(slices.Collect(maps.Values(open))...)
+		clear(open)
 	}
-	var aborted []backlog.Aborted
-	for _, a := range p.AbortedTransactions {
-		aborted = append(aborted, backlog.Aborted{ProducerID: wire.ProducerID(a.ProducerID), FirstOffset: wire.Offset(a.FirstOffset)})
-	}
-	s.Read(p.RecordBatches, aborted)
-	end := p.HighWatermark
-	if isolation == fetchCommitted {
-		end = p.LastStableOffset
-	}
-	return s.IsFound || int64(s.Next) >= end
-}
-
-// timestampFetchBytes is how many bytes the first request reads of each partition. Brokers return
-// only whole batches. If the batches of several partitions are larger, a response has only one of
-// these batches, and the others are requested again. skipFetchBytes is for the further requests.
-const (
-	timestampFetchBytes = 16 << 10
-	skipFetchBytes      = 1 << 20
-)
-
-// fetchUnread requests the next batches for searches whose partitions have the same leader. A request
-// can name a partition only once, so only the first search in each partition gets an answer.
-func (c *Client) fetchUnread(ctx context.Context, leader int32, topics kadm.TopicDetails, searches []*unreadSearch, isolation int8) (map[*unreadSearch]*kmsg.FetchResponseTopicPartition, error) {
-	request := kmsg.NewPtrFetchRequest()
-	request.MaxWaitMillis, request.MaxBytes, request.SessionEpoch = 100, 4<<20, -1
-	request.IsolationLevel = isolation
-	request.MinBytes = 1 // so that the broker waits for tiered records
-	asked := map[TopicPartition]*unreadSearch{}
-	for _, s := range searches {
-		p := s.from
-		if asked[p.TopicPartition] != nil {
-			continue
-		}
-		asked[p.TopicPartition] = s
-		if n := len(request.Topics); n == 0 || request.Topics[n-1].Topic != p.Topic {
-			topic := kmsg.NewFetchRequestTopic()
-			topic.Topic, topic.TopicID = p.Topic, topics[p.Topic].ID
-			request.Topics = append(request.Topics, topic)
-		}
-		partition := kmsg.NewFetchRequestTopicPartition()
-		partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p.Partition, int64(s.Next), timestampFetchBytes
-		if partition.FetchOffset > p.offset {
-			partition.PartitionMaxBytes = skipFetchBytes
-		}
-		last := &request.Topics[len(request.Topics)-1]
-		last.Partitions = append(last.Partitions, partition)
-	}
-	response, err := c.kafka.Broker(int(leader)).RetriableRequest(ctx, request)
-	if err != nil {
-		return nil, err
-	}
-	names := map[[16]byte]string{}
-	for _, t := range request.Topics {
-		names[t.TopicID] = t.Topic
-	}
-	answers := map[*unreadSearch]*kmsg.FetchResponseTopicPartition{}
-	for _, t := range response.(*kmsg.FetchResponse).Topics {
-		name := cmp.Or(t.Topic, names[t.TopicID])
-		for _, p := range t.Partitions {
-			answers[asked[TopicPartition{name, p.Partition}]] = &p
-		}
-	}
-	return answers, nil
+	return unanswered
 }

@@ -93,6 +93,7 @@ func (c *Client) requestShareOffsets(ctx context.Context, coordinator int32, gro
 						p.Lag = &answer.Lag
 					}
 				}
+				p.noteFailure("look up the start offset of", kerr.ErrorForCode(answer.ErrorCode))
 				p.readShareDetails(&answer.UnknownTags, now)
 				o.partitions = append(o.partitions, p)
 			}
@@ -135,38 +136,9 @@ func (c *Client) sharePartitions(ctx context.Context, group string) ([]GroupPart
 	return o.partitions, WrapError("look up the offsets of group "+group, o.err)
 }
 
-// addShareEnds sets End of the partitions of share groups, and Lag where the broker has reported none.
-func (c *Client) addShareEnds(ctx context.Context, partitions []GroupPartition) error {
-	reported := slices.Clone(partitions)
-	err := c.addLag(ctx, partitions)
-	for i := range partitions {
-		// The distance from the start offset to the end also counts records that are finished.
-		partitions[i].Lag, partitions[i].Uncommitted = cmp.Or(reported[i].Lag, partitions[i].Lag), 0
-	}
-	return err
-}
-
 // ShareGroupLags is [Client.GroupLags] for share groups.
 func (c *Client) ShareGroupLags(ctx context.Context, groups ...string) (map[string]GroupLag, error) {
-	answers := c.fetchShareOffsets(ctx, groups...)
-	maps.DeleteFunc(answers, func(_ string, o shareOffsets) bool { return o.err != nil })
-	names := slices.Sorted(maps.Keys(answers))
-	var all []GroupPartition
-	for _, name := range names {
-		all = append(all, answers[name].partitions...)
-	}
-	if err := c.addShareEnds(ctx, all); err != nil {
-		return nil, err
-	}
-	if err := c.addBehindMillis(ctx, all); err != nil {
-		return nil, err
-	}
-	out := map[string]GroupLag{}
-	for _, name := range names {
-		n := len(answers[name].partitions)
-		out[name], all = sumLag(all[:n]), all[n:]
-	}
-	return out, nil
+	return c.readableLags(ctx, groupsNamed(groups, ShareGroup))
 }
 
 // describeShareGroup returns the error code and message with which a share group is described.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,7 +28,8 @@ type SkipQuery struct {
 	IsRetry bool
 }
 
-// Skip is the plan to move a group's committed offset behind one record. New is Offset + 1.
+// Skip is the plan to move a group's committed offset behind one record. New is Offset + 1. If the
+// group has not committed in the partition yet, Committed is nil, and the plan counts from the log start.
 type Skip struct {
 	Group string `json:"group"`
 	OffsetChange
@@ -70,14 +70,14 @@ func (c *Client) PlanSkip(ctx context.Context, group string, q SkipQuery) (Skip,
 		return Skip{}, err
 	}
 	s := Skip{Group: group, OffsetChange: OffsetChange{Topic: p.Topic, Partition: p.Partition, Committed: p.Committed}, Members: len(groups[0].Members)}
-	if q.Offset != nil && *q.Offset < *p.Committed {
+	if q.Offset != nil && p.Committed != nil && *q.Offset < *p.Committed {
 		return Skip{}, s.refusePassed(*q.Offset, *p.Committed)
 	}
 	bounds, err := c.findLogBounds(ctx, s.at())
 	if err != nil {
 		return Skip{}, err
 	}
-	from := max(*p.Committed, bounds.start)
+	from := max(*cmp.Or(p.Committed, &bounds.start), bounds.start)
 	s.logStart = bounds.start
 	s.Offset = *cmp.Or(q.Offset, &from)
 	switch {
@@ -124,7 +124,9 @@ func (s Skip) Warnings() []string {
 	if s.Record == nil {
 		add("this user may not read topic %s, so the record is not shown, and offset %d may have none. The skip itself needs that permission too", s.Topic, s.Offset)
 	}
-	if *s.Committed < s.logStart {
+	if s.Committed == nil {
+		add("the group has no committed offset in %s, so its consumers begin where their auto.offset.reset says. This plan takes that for the log start, %d", s.at(), s.logStart)
+	} else if *s.Committed < s.logStart {
 		add("the committed offset %d is below the log start %d, so a consumer begins where its auto.offset.reset says", *s.Committed, s.logStart)
 	}
 	if s.Before > 0 {
@@ -181,9 +183,9 @@ func (c *Client) SkipRecord(ctx context.Context, s Skip) error {
 	switch now, ok := offsets.Lookup(s.Topic, s.Partition); {
 	case now.Err != nil:
 		return WrapError("look up the offsets of group "+s.Group, now.Err)
-	case !ok || now.At < *s.Committed:
+	case s.Committed != nil && (!ok || now.At < *s.Committed):
 		return refuse("the offset of group %s in %s was moved back or deleted meanwhile. Nothing was skipped; preview the skip again", escape.Name(s.Group), s.at())
-	case now.At > s.Offset:
+	case ok && now.At > s.Offset:
 		return s.refusePassed(s.Offset, now.At)
 	case len(members) > 0:
 		return blocked
@@ -196,7 +198,7 @@ func (c *Client) SkipRecord(ctx context.Context, s Skip) error {
 }
 
 // findStuckPartition returns the only partition of a query in which a group has records to read, or
-// the only one in which it has an offset.
+// the only one in which it has an offset. A consumer group needs no offset in a partition that the query names.
 func (c *Client) findStuckPartition(ctx context.Context, g GroupDescription, q SkipQuery) (GroupPartition, error) {
 	where := ""
 	if q.Topic != "" {
@@ -211,24 +213,29 @@ func (c *Client) findStuckPartition(ctx context.Context, g GroupDescription, q S
 		}
 	}
 	if q.Partition == nil {
-		if err := c.checkAllCommitted(ctx, g, q.Topic); err != nil {
+		if err := checkAllCommitted(g, q.Topic); err != nil {
 			return GroupPartition{}, err
 		}
 	}
 	chosen := slices.DeleteFunc(g.Offsets, func(p GroupPartition) bool {
 		return p.Committed == nil || q.Topic != "" && p.Topic != q.Topic || q.Partition != nil && p.Partition != *q.Partition
 	})
+	if len(chosen) == 0 && g.Type != ShareGroup && q.Topic != "" && q.Partition != nil {
+		return GroupPartition{Topic: q.Topic, Partition: *q.Partition}, nil
+	}
 	if len(chosen) == 0 {
-		return GroupPartition{}, refuse("group %s has no committed offset%s, so its place is not known. 'kraftgo group reset' with --to offset:N sets the offset at which it goes on",
-			escape.Name(g.Group), cmp.Or(where, c.ifRestricted(ctx, inVisibleTopics)))
+		next := "Name the partition in the consumer's error, as TOPIC:PARTITION after the group"
+		if g.Type == ShareGroup {
+			next = "'kraftgo group reset' with --to offset:N sets the offset at which it goes on"
+		}
+		return GroupPartition{}, refuse("group %s has no committed offset%s, so its place is not known. %s",
+			escape.Name(g.Group), cmp.Or(where, c.ifRestricted(ctx, inVisibleTopics)), next)
 	}
 	if len(chosen) == 1 {
 		return chosen[0], nil
 	}
-	lagging, err := c.keepUnread(ctx, g.Type, chosen)
+	lagging := c.keepUnread(ctx, g.Type, chosen)
 	switch {
-	case err != nil:
-		return GroupPartition{}, err
 	case len(lagging) == 0:
 		return GroupPartition{}, refuse("group %s has no lag%s: there is no record to skip", escape.Name(g.Group), where)
 	case len(lagging) == 1:
@@ -240,26 +247,10 @@ func (c *Client) findStuckPartition(ctx context.Context, g GroupDescription, q S
 
 // checkAllCommitted refuses to choose a partition if a group has no offset in one with records, in a topic
 // that it reads. A consumer that fails in its first batch has committed nothing there. The topic may be "".
-func (c *Client) checkAllCommitted(ctx context.Context, g GroupDescription, topic string) error {
-	isCommitted := map[TopicPartition]bool{}
-	var topics []string
+func checkAllCommitted(g GroupDescription, topic string) error {
 	for _, p := range g.Offsets {
-		if p.Committed != nil && (topic == "" || p.Topic == topic) {
-			isCommitted[TopicPartition{p.Topic, p.Partition}] = true
-			topics = append(topics, p.Topic)
-		}
-	}
-	if topics = slices.Compact(topics); len(topics) == 0 {
-		return nil
-	}
-	// A partition whose leader does not answer is missing, and no record can be skipped there anyway.
-	starts, _ := c.FindOffsets(ctx, Position{Kind: AtStart}, topics...)
-	ends, _ := c.EndOffsets(ctx, false, topics...)
-	for _, topic := range topics {
-		for _, p := range slices.Sorted(maps.Keys(ends[topic])) {
-			if at := (TopicPartition{topic, p}); !isCommitted[at] && ends[topic][p] > starts[topic][p] {
-				return refuse("which partition? Group %s has no committed offset in %s, and may be stuck there. Name the one in the consumer's error, as TOPIC:PARTITION after the group", escape.Name(g.Group), at)
-			}
+		if p.Uncommitted > 0 && (topic == "" || p.Topic == topic) {
+			return refuse("which partition? Group %s has no committed offset in %s, and may be stuck there. Name the one in the consumer's error, as TOPIC:PARTITION after the group", escape.Name(g.Group), p.at())
 		}
 	}
 	return nil
@@ -267,24 +258,23 @@ func (c *Client) checkAllCommitted(ctx context.Context, g GroupDescription, topi
 
 // keepUnread drops the partitions that are known to have no unread record, and sets BehindMillis of the
 // others. The lag does not suffice: a transaction marker at the end counts for ever.
-func (c *Client) keepUnread(ctx context.Context, kind GroupType, partitions []GroupPartition) (unread []GroupPartition, _ error) {
+func (c *Client) keepUnread(ctx context.Context, kind GroupType, partitions []GroupPartition) (unread []GroupPartition) {
 	if kind == ShareGroup { // the broker finishes its markers
-		return slices.DeleteFunc(partitions, func(p GroupPartition) bool { return p.Lag != nil && *p.Lag == 0 }), nil
+		return slices.DeleteFunc(partitions, func(p GroupPartition) bool { return p.Lag != nil && *p.Lag == 0 })
 	}
-	searches := newUnreadSearches(partitions)
-	if err := c.searchUnread(ctx, searches); err != nil {
-		return nil, err
-	}
+	searches := unreadSearches{}
+	searches.add(partitions)
+	c.searchUnread(ctx, searches)
 	for _, p := range partitions {
-		s := searches[partitionOffset{TopicPartition{p.Topic, p.Partition}, *p.Committed}]
+		s := searches[partitionOffset{p.at(), *p.Committed}]
 		if p.Lag == nil { // its leader does not answer, and it may be the stuck one
 			unread = append(unread, p)
-		} else if s != nil && s.Since(s.end) != backlog.CaughtUp {
-			p.setBehind(s.Since(s.end), time.Now())
+		} else if s != nil && s.since != backlog.CaughtUp {
+			p.setBehind(s.since, time.Now())
 			unread = append(unread, p)
 		}
 	}
-	return unread, nil
+	return unread
 }
 
 // listLagging sorts partitions by the age of their unread records, and lists the first ones. A stuck

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -48,47 +49,54 @@ func FormatTasks(tasks map[string][]int32) string {
 
 type describedStreamsGroup = kmsg.StreamsGroupDescribeResponseGroup
 
-// askStreamsGroups describes groups at their coordinators. After an error, it also returns the answers of the other coordinators.
-func (c *Client) askStreamsGroups(ctx context.Context, names ...string) (groups []describedStreamsGroup, coordinators map[string]int32, err error) {
-	byBroker, coordinators := map[int32][]string{}, map[string]int32{}
-	for name, found := range c.admin.FindGroupCoordinators(ctx, names...) {
-		if found.Err != nil {
-			err = found.Err
+// describeStreamsGroups finds the coordinators itself, since the client library does not route this request.
+func (c *Client) describeStreamsGroups(ctx context.Context, names []string, out describedGroups) {
+	byBroker := map[int32][]string{}
+	found := c.admin.FindGroupCoordinators(ctx, names...)
+	for _, name := range names {
+		if coordinator, ok := found[name]; ok && coordinator.Err == nil {
+			byBroker[coordinator.NodeID] = append(byBroker[coordinator.NodeID], name)
+		} else if ok {
+			out.fail([]string{name}, coordinator.Err)
+		}
+	}
+	var mu sync.Mutex // guards out and answers
+	var answers []describedStreamsGroup
+	var calls sync.WaitGroup
+	for broker, names := range byBroker {
+		calls.Go(func() {
+			response, err := requestTo[*kmsg.StreamsGroupDescribeResponse](ctx, c, broker, &kmsg.StreamsGroupDescribeRequest{Groups: names})
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				out.fail(names, err)
+			} else {
+				answers = append(answers, response.Groups...)
+			}
+		})
+	}
+	calls.Wait()
+	merged := c.mergedTopics(ctx, answers)
+	for i, from := range answers {
+		g := out.answered(from.Group, found[from.Group].NodeID, from.ErrorCode, from.ErrorMessage)
+		if g == nil {
 			continue
 		}
-		byBroker[found.NodeID], coordinators[name] = append(byBroker[found.NodeID], name), found.NodeID
-	}
-	for broker, names := range byBroker {
-		request := kmsg.NewPtrStreamsGroupDescribeRequest()
-		request.Groups = names
-		if response, failure := requestTo[*kmsg.StreamsGroupDescribeResponse](ctx, c, broker, request); failure != nil {
-			err = failure
-		} else {
-			groups = append(groups, response.Groups...)
+		g.State, g.Members = from.State, streamsMembers(&answers[i], merged)
+		if from.AssignorName != nil {
+			g.Assignor = *from.AssignorName
+		}
+		if from.State == "NotReady" {
+			g.waitingTopology = from.Topology
 		}
 	}
-	return groups, coordinators, err
 }
 
-// describeStreamsGroup sets the state, coordinator and members of a group of the type [StreamsGroup].
-func (c *Client) describeStreamsGroup(ctx context.Context, out *GroupDescription) error {
-	doing := "describe group " + out.Group
-	groups, coordinators, err := c.askStreamsGroups(ctx, out.Group)
-	if err == nil && len(groups) != 1 {
-		err = kerr.GroupIDNotFound
+// addProblem sets the Problem of a streams group that gets no tasks.
+func (c *Client) addProblem(ctx context.Context, g *describedGroup) {
+	if g.waitingTopology != nil {
+		g.Problem = c.whyNotReady(ctx, g.waitingTopology)
 	}
-	if err != nil {
-		return WrapError(doing, err)
-	}
-	g := &groups[0]
-	out.State, out.Coordinator, out.Members = g.State, coordinators[out.Group], c.streamsMembers(ctx, g)
-	if g.AssignorName != nil {
-		out.Assignor = *g.AssignorName
-	}
-	if g.State == "NotReady" && g.Topology != nil {
-		out.Problem = c.whyNotReady(ctx, g.Topology)
-	}
-	return wrapCode(doing, g.ErrorCode, g.ErrorMessage)
 }
 
 // whyNotReady names the topics that keep a streams group from getting tasks. Only members get the coordinator's own reason.
@@ -122,9 +130,9 @@ func (c *Client) whyNotReady(ctx context.Context, t *kmsg.StreamsGroupDescribeRe
 	return fmt.Sprintf("The partition counts of the group's topics do not fit together: %.1000s. %s", strings.Join(counts, ", "), seeLog)
 }
 
-// streamsMembers returns the members of a group. A member's assignment has the partitions that its active tasks read.
-func (c *Client) streamsMembers(ctx context.Context, g *describedStreamsGroup) []GroupMember {
-	inputs := map[string][]string{} // by subtopology
+// streamsInputs returns the topics that each subtopology of a group reads.
+func streamsInputs(g *describedStreamsGroup) map[string][]string {
+	inputs := map[string][]string{}
 	if g.Topology != nil {
 		for _, s := range g.Topology.Subtopologies {
 			inputs[s.SubtopologyID] = s.SourceTopics
@@ -133,7 +141,13 @@ func (c *Client) streamsMembers(ctx context.Context, g *describedStreamsGroup) [
 			}
 		}
 	}
-	merged := c.mergedTopics(ctx, inputs)
+	return inputs
+}
+
+// streamsMembers returns the members of a group. A member's assignment has the partitions that its active
+// tasks read. The parameter merged is the result of mergedTopics.
+func streamsMembers(g *describedStreamsGroup, merged kadm.TopicDetails) []GroupMember {
+	inputs := streamsInputs(g)
 	partitionsOf := func(list []kmsg.TaskIDs) kadm.TopicsSet {
 		partitions := kadm.TopicsSet{}
 		for _, tasks := range list {
@@ -170,17 +184,16 @@ func (c *Client) streamsMembers(ctx context.Context, g *describedStreamsGroup) [
 
 // mergedTopics describes the topics that a subtopology reads together with others, as far as it can. Such a topic
 // may have fewer partitions than the subtopology has tasks.
-func (c *Client) mergedTopics(ctx context.Context, inputs map[string][]string) kadm.TopicDetails {
+func (c *Client) mergedTopics(ctx context.Context, groups []describedStreamsGroup) kadm.TopicDetails {
 	var names []string
-	for _, topics := range inputs {
-		if len(topics) > 1 {
-			names = append(names, topics...)
+	for i := range groups {
+		for _, topics := range streamsInputs(&groups[i]) {
+			if len(topics) > 1 {
+				names = append(names, topics...)
+			}
 		}
 	}
-	if names == nil {
-		return nil
-	}
-	found, _ := c.admin.ListTopics(ctx, slices.Compact(slices.Sorted(slices.Values(names)))...)
+	found, _ := c.lookUpTopics(ctx, names) // nil after an error
 	return found
 }
 

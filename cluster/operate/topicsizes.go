@@ -2,12 +2,10 @@ package operate
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-
-	"github.com/kraftgo/kraftgo/storage/backlog"
-	"github.com/kraftgo/kraftgo/wire"
 )
 
 // PartitionSize is how much data a partition has. Fields are nil where the brokers do not report
@@ -26,63 +24,52 @@ type PartitionSize struct {
 
 // PartitionSizes returns the sizes of the partitions of some topics, which must exist.
 func (c *Client) PartitionSizes(ctx context.Context, topics ...string) (map[TopicPartition]PartitionSize, error) {
-	doing := "look up the sizes of topics"
 	metadata, err := c.admin.Metadata(ctx, topics...)
 	if err != nil {
-		return nil, WrapError(doing, err)
+		return nil, WrapError("look up the sizes of topics", err)
 	}
-	starts, err := c.admin.ListStartOffsets(ctx, topics...)
-	if err != nil && len(starts) == 0 {
-		return nil, WrapError(doing, err)
-	}
-	ends, err := c.admin.ListEndOffsets(ctx, topics...)
-	if err != nil && len(ends) == 0 {
-		return nil, WrapError(doing, err)
-	}
-	// If one of the next two requests fails, the other fields are still useful. Older brokers do
-	// not know the latest time, and a client may lack the right to see disks.
-	latest, _ := c.admin.ListMaxTimestampOffsets(ctx, topics...)
-	disks, _ := c.admin.DescribeAllLogDirs(ctx, metadata.Topics.TopicsSet())
+	details := metadata.Topics
+	partitions := partitionsOf(details)
+	var starts, ends, firsts, latest map[TopicPartition]listedOffset
+	var calls sync.WaitGroup
+	calls.Go(func() { starts = c.listOffsets(ctx, partitions, atLogStart) })
+	calls.Go(func() { ends = c.listOffsets(ctx, partitions, atLogEnd) })
+	// If one of the next requests fails, the other fields are still useful. Older brokers do not know the
+	// latest time, and a client may lack the right to see disks.
+	calls.Go(func() { firsts = c.listOffsets(ctx, partitions, 0) })
+	calls.Go(func() { latest = c.listOffsets(ctx, partitions, atMaxTimestamp) })
+	disks, _ := c.admin.DescribeAllLogDirs(ctx, details.TopicsSet())
+	calls.Wait()
 
 	out := map[TopicPartition]PartitionSize{}
-	firsts := map[partitionOffset]*unreadSearch{}
-	metadata.Topics.EachPartition(func(p kadm.PartitionDetail) {
-		s := PartitionSize{Topic: p.Topic, Partition: p.Partition, Start: offsetAt(starts, p), End: offsetAt(ends, p)}
+	details.EachPartition(func(p kadm.PartitionDetail) {
+		at := TopicPartition{p.Topic, p.Partition}
+		s := PartitionSize{Topic: p.Topic, Partition: p.Partition, Start: starts[at].known(), End: ends[at].known(), First: firsts[at].time(), Last: latest[at].time()}
 		if s.Start != nil && s.End != nil {
 			s.Records = new(max(*s.End-*s.Start, 0))
-		}
-		if at, ok := latest.Lookup(p.Topic, p.Partition); ok && at.Err == nil && at.Timestamp >= 0 {
-			s.Last = new(time.UnixMilli(at.Timestamp))
 		}
 		if replica, ok := disks[p.Leader].LookupPartition(p.Topic, p.Partition); ok {
 			s.Bytes = new(replica.Size)
 		}
-		at := TopicPartition{p.Topic, p.Partition}
-		if s.Records != nil && *s.Records > 0 {
-			from := partitionOffset{at, *s.Start}
-			firsts[from] = &unreadSearch{backlog.Search{Next: wire.Offset(*s.Start), SkipsNothing: true}, from, wire.Offset(*s.End)}
-		}
 		out[at] = s
 	})
-	if err := c.searchUnread(ctx, firsts); err != nil {
-		return nil, err
-	}
-	for at, search := range firsts {
-		if millis := search.Since(search.end); millis >= 0 {
-			s := out[at.TopicPartition]
-			s.First = new(time.UnixMilli(int64(millis)))
-			out[at.TopicPartition] = s
-		}
-	}
 	return out, nil
 }
 
-// offsetAt returns the offset that was listed for a partition; nil: there was an error.
-func offsetAt(listed kadm.ListedOffsets, p kadm.PartitionDetail) *int64 {
-	if o, ok := listed.Lookup(p.Topic, p.Partition); ok && o.Err == nil {
-		return &o.Offset
+// known returns the offset; nil: there was an error.
+func (l listedOffset) known() *int64 {
+	if l.err != nil {
+		return nil
 	}
-	return nil
+	return &l.offset
+}
+
+// time returns the timestamp; nil: there was an error, or no record with a timestamp.
+func (l listedOffset) time() *time.Time {
+	if l.err != nil || l.timestamp < 0 {
+		return nil
+	}
+	return new(time.UnixMilli(l.timestamp))
 }
 
 // TopicSize is how much data a topic has, in the partitions whose sizes the brokers report.
@@ -92,6 +79,8 @@ type TopicSize struct {
 	First   *time.Time `json:"first"`             // when the oldest record was written
 	Last    *time.Time `json:"last"`              // the latest timestamp of all records
 	Missing int        `json:"missing,omitempty"` // number of partitions whose records are not counted, since no broker reports their number
+	// MissingBytes is the number of partitions that Bytes lacks.
+	MissingBytes int `json:"missingBytes,omitempty"`
 }
 
 // SumTopicSizes adds the sizes of partitions up by topic.
@@ -104,7 +93,9 @@ func SumTopicSizes(partitions map[TopicPartition]PartitionSize) map[string]Topic
 		} else {
 			t.Records += *p.Records
 		}
-		if p.Bytes != nil {
+		if p.Bytes == nil {
+			t.MissingBytes++
+		} else {
 			t.Bytes += *p.Bytes
 		}
 		if p.First != nil && (t.First == nil || p.First.Before(*t.First)) {

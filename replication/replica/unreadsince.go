@@ -16,30 +16,38 @@ import (
 // UnreadSince returns the timestamp for [backlog.Age], for a consumer that continues at an offset.
 // It returns wire.NoTimestamp if the log cannot be read. The consumer's fetch reports that error.
 func (p *Partition) UnreadSince(from wire.Offset) wire.Timestamp {
+	since, _ := p.FindUnread(from)
+	return since
+}
+
+// FindUnread is [Partition.UnreadSince], and also reports whether the result is final. It is not if a read has
+// failed, or if the result is an estimate until a search in the bucket has ended.
+func (p *Partition) FindUnread(from wire.Offset) (since wire.Timestamp, isFinal bool) {
 	end := p.HighWatermark()
 	search := backlog.Search{Next: from}
 	if tierEnd := p.log.LocalStart(); from < tierEnd {
-		var isReady bool
-		if end-from <= maxTierSearchLag {
-			search, isReady = p.searchTier(from, tierEnd)
-		}
-		if !isReady {
+		if end-from > maxTierSearchLag {
 			return p.estimateSince(from)
+		}
+		var isReady bool
+		if search, isReady = p.searchTier(from, tierEnd); !isReady {
+			since, _ = p.estimateSince(from)
+			return since, false
 		}
 	}
 	if !p.searchUnread(&search, end, p.log.Tiers().ReadAny) {
-		return wire.NoTimestamp
+		return wire.NoTimestamp, false
 	}
-	return search.Since(end)
+	return search.Since(end), true
 }
 
 // estimateSince needs only the indexes of tiered records.
-func (p *Partition) estimateSince(from wire.Offset) wire.Timestamp {
+func (p *Partition) estimateSince(from wire.Offset) (_ wire.Timestamp, ok bool) {
 	since, err := p.log.TimestampAt(from)
 	if err != nil {
-		return wire.NoTimestamp
+		return wire.NoTimestamp, false
 	}
-	return since
+	return since, true
 }
 
 // searchUnread continues a search up to an offset. It returns false if a read has failed.

@@ -1,5 +1,5 @@
-// Package backlog computes the age of the oldest record that a consumer has not read. The metrics
-// pass it batches from a log, and the commands and the console pass it fetch responses. It is pure.
+// Package backlog computes the age of the oldest record that a consumer has not read. A leader passes
+// it batches from its log, and a client of other brokers passes it fetch responses. It is pure.
 //
 // Many consumers commit the offset after their last record. Transaction markers, aborted records and
 // batches that compaction has emptied may follow that offset for ever, so they have no age.
@@ -81,8 +81,6 @@ type Aborted struct {
 type Search struct {
 	Next    wire.Offset
 	IsFound bool
-	// SkipsNothing finds the first batch of any kind, for the age of a log itself.
-	SkipsNothing bool
 
 	since                        wire.Timestamp
 	skippedBatches, skippedBytes int
@@ -111,7 +109,7 @@ func (s *Search) Read(batches []byte, aborted []Aborted) {
 func (s *Search) visit(h batch.Header, isAborted bool) {
 	isDelivered := !h.Control() && !isAborted && h.Count() > 0
 	isAtLimit := s.skippedBatches >= maxSkippedBatches || s.skippedBytes >= maxSkippedBytes
-	if isDelivered || isAtLimit || s.SkipsNothing {
+	if isDelivered || isAtLimit {
 		s.IsFound = true
 		s.since = TimestampIn(h, s.Next)
 		return

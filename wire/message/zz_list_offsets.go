@@ -14,6 +14,9 @@ import "github.com/kraftgo/kraftgo/wire"
 // v4: leader epochs (KIP-320).
 // v7: -3, the record with the largest time (KIP-734).
 // v8, v9, v11: -4, -5 and -6, for tiered logs (KIP-405, KIP-1005, KIP-1023).
+//
+// The tagged fields are kraftgo's own. Unread has a list of offsets in the request, as JSON. In the response, it has
+// for each of them the timestamp of the first record that a consumer gets there.
 type ListOffsetsRequest struct {
 	ReplicaID      wire.BrokerID
 	IsolationLevel int8 // v2+
@@ -32,7 +35,8 @@ type ListOffsetsRequestPartition struct {
 	PartitionIndex     wire.Partition
 	CurrentLeaderEpoch wire.LeaderEpoch // v4+, default -1
 	Timestamp          int64
-	MaxNumOffsets      int32 // v0, default 1
+	MaxNumOffsets      int32  // v0, default 1
+	Unread             string // v6+, tag 10001
 }
 
 // APIKey returns KeyListOffsets.
@@ -199,7 +203,18 @@ func (m *ListOffsetsRequestPartition) decode(r *wire.Reader, version int16) {
 
 	}
 	if flex {
-		r.SkipTags()
+		m.decodeTags(r, version)
+	}
+}
+
+func (m *ListOffsetsRequestPartition) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10001:
+			m.Unread = r.String(true)
+		default:
+			r.SkipTag()
+		}
 	}
 }
 
@@ -213,7 +228,12 @@ func (m *ListOffsetsRequestPartition) size(version int16) int {
 		n += 4
 	}
 	if flex {
-		n++
+		n++ // fewer than 128 tagged fields
+		if m.Unread != "" {
+			size := 0
+			size += wire.SizeString(m.Unread, true)
+			n += wire.SizeTag(10001, size)
+		}
 	}
 	return n
 }
@@ -229,7 +249,22 @@ func (m *ListOffsetsRequestPartition) appendTo(b []byte, version int16) []byte {
 		b = wire.AppendInt32(b, m.MaxNumOffsets)
 	}
 	if flex {
-		b = append(b, 0)
+		b = m.appendTags(b, version)
+	}
+	return b
+}
+
+func (m *ListOffsetsRequestPartition) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.Unread != "" {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.Unread != "" {
+		size := 0
+		size += wire.SizeString(m.Unread, true)
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendString(b, m.Unread, true)
 	}
 	return b
 }
@@ -254,6 +289,7 @@ type ListOffsetsResponsePartition struct {
 	Timestamp       int64            // v1+, default -1
 	Offset          wire.Offset      // v1+, default -1
 	LeaderEpoch     wire.LeaderEpoch // v4+, default -1
+	Unread          string           // v6+, tag 10001
 }
 
 // APIKey returns KeyListOffsets.
@@ -428,7 +464,18 @@ func (m *ListOffsetsResponsePartition) decode(r *wire.Reader, version int16) {
 
 	}
 	if flex {
-		r.SkipTags()
+		m.decodeTags(r, version)
+	}
+}
+
+func (m *ListOffsetsResponsePartition) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10001:
+			m.Unread = r.String(true)
+		default:
+			r.SkipTag()
+		}
 	}
 }
 
@@ -446,7 +493,12 @@ func (m *ListOffsetsResponsePartition) size(version int16) int {
 		n += 4
 	}
 	if flex {
-		n++
+		n++ // fewer than 128 tagged fields
+		if m.Unread != "" {
+			size := 0
+			size += wire.SizeString(m.Unread, true)
+			n += wire.SizeTag(10001, size)
+		}
 	}
 	return n
 }
@@ -466,7 +518,22 @@ func (m *ListOffsetsResponsePartition) appendTo(b []byte, version int16) []byte 
 		b = wire.AppendInt32(b, int32(m.LeaderEpoch))
 	}
 	if flex {
-		b = append(b, 0)
+		b = m.appendTags(b, version)
+	}
+	return b
+}
+
+func (m *ListOffsetsResponsePartition) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.Unread != "" {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.Unread != "" {
+		size := 0
+		size += wire.SizeString(m.Unread, true)
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendString(b, m.Unread, true)
 	}
 	return b
 }

@@ -46,7 +46,8 @@ func (v *visit) groupList(ctx context.Context) (*content, error) {
 			read[at.Topic] = m.Topics[at.Topic]
 		}
 	}
-	ends, endNotes := v.listOffsets(ctx, read, logEnd, false)
+	f := &topicFigures{Metadata: m}
+	f.starts, f.ends, f.notes = v.bounds(ctx, read, false)
 	t := newTable("There are no groups that you may see. A group appears when its first consumer joins.", "Group", "Type", "State", "Topics", "~#Members", "#Lag", "~#Behind")
 	byName := map[string]*listedGroup{}
 	for _, g := range groups {
@@ -59,13 +60,13 @@ func (v *visit) groupList(ctx context.Context) (*content, error) {
 			kind += " (" + g.Protocol + ")"
 		}
 		byName[g.Group.Group] = g
-		t.add(text(g.Group.Group), text(kind), groupState(g.State), nameList(slices.Sorted(maps.Keys(topics))), unknown, g.lag(ends, ""), unknown)
+		t.add(text(g.Group.Group), text(kind), groupState(g.State), nameList(slices.Sorted(maps.Keys(topics))), unknown, f.lagCell(g, ""), unknown)
 	}
 	if slices.ContainsFunc(groups, func(g *listedGroup) bool { return g.Type == operate.ShareGroup }) {
 		addShareColumns(t)
 	}
 	t.complete = func(ctx context.Context, rows [][]cell) { v.completeGroups(ctx, rows, byName) }
-	return &content{Notes: slices.Concat(notes, endNotes), Table: t}, nil
+	return &content{Notes: slices.Concat(notes, f.notes), Table: t}, nil
 }
 
 // completeGroups adds links, members and the time behind to rows of the list. What is not known in time stays open.
@@ -73,48 +74,68 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 	const name, members, lag, behind = 0, 4, 5, 6
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	var lagging, shares []string
-	var calls sync.WaitGroup
+	var shown, unsettled []operate.Group
 	for _, row := range rows {
-		g := byName[row[name].Text]
-		row[name] = groupCell(g.Group.Group)
-		if g.Type == operate.ShareGroup {
-			shares = append(shares, g.Group.Group)
-		} else if row[lag].number > 0 {
-			lagging = append(lagging, g.Group.Group)
-		}
-		if row[lag].number == 0 && !row[lag].isPartial {
+		g := byName[row[name].Text].Group
+		row[name], shown = groupCell(g.Group), append(shown, g)
+		isCaughtUp := row[lag].number == 0 && !row[lag].isPartial
+		if isCaughtUp {
 			row[behind] = age(0)
 		}
-		if strings.EqualFold(g.State, "empty") {
-			row[members] = count(0)
-			continue
+		// Members may have partitions of a topic in which the group has no offset yet.
+		if !isCaughtUp || g.Type == operate.ShareGroup || !strings.EqualFold(g.State, "empty") {
+			unsettled = append(unsettled, g)
 		}
-		calls.Go(func() {
-			defer v.console.survive(nil)
-			if d, err := v.cluster.DescribeMembers(ctx, g.Group); err == nil {
-				row[members] = count(len(d.Members))
-			}
-		})
 	}
-	var shareLags map[string]operate.GroupLag
-	calls.Go(func() {
+	var counts map[string]int
+	var call sync.WaitGroup
+	call.Go(func() {
 		defer v.console.survive(nil)
-		shareLags, _ = v.cluster.ShareGroupLags(ctx, shares...) // nil after an error
+		counts, _ = v.cluster.CountMembers(ctx, shown...) // has those that are known
 	})
-	lags, _ := v.cluster.GroupLags(ctx, lagging...) // nil after an error
-	calls.Wait()
-	for _, row := range rows {
-		l, isShare := shareLags[row[name].Text]
-		if isShare {
-			copy(row[behind+1:], shareCells(l.Share))
-		} else {
-			l = lags[row[name].Text]
+	lags, _ := v.cluster.Lags(ctx, unsettled...) // likewise
+	call.Wait()
+	for i, row := range rows {
+		if n, ok := counts[shown[i].Group]; ok {
+			row[members] = count(n)
 		}
-		if l.Records > 0 && !l.IsBehindUnknown {
-			row[behind] = age(l.BehindMillis)
+		l, ok := lags[shown[i].Group]
+		if shown[i].Type == operate.ShareGroup {
+			copy(row[behind+1:], shareCells(l.Share))
+		}
+		switch {
+		case !ok || row[lag].number == math.Inf(-1) && l == (operate.GroupLag{}): // a group without partitions has no lag
+		case l.IsPartial && l.Records == 0: // the list may know more, since it does not wait for every leader
+		default:
+			row[lag], row[behind] = lagCell(l), behindCell(l)
 		}
 	}
+}
+
+// lagCell returns the lag of a group, which is never a bare number if it lacks some partitions.
+func lagCell(l operate.GroupLag) cell {
+	c := count(l.Records)
+	switch c.isPartial = l.IsPartial || l.Uncommitted > 0; {
+	case l.IsPartial && l.Records == 0:
+		return unknown
+	case l.IsPartial:
+		c.Text = "at least " + c.Text
+	case l.Uncommitted > 0:
+		c.Text += " to " + formatCount(l.Records+l.Uncommitted)
+	}
+	return c
+}
+
+// behindCell is lagCell for the age of the oldest unread record.
+func behindCell(l operate.GroupLag) cell {
+	c := age(l.BehindMillis)
+	switch {
+	case l.IsBehindUnknown:
+		return unknown
+	case l.IsBehindPartial:
+		c.Text = "at least " + c.Text
+	}
+	return c
 }
 
 // findGroup returns the group with a name. The brokers list only groups that the user may describe.
@@ -200,37 +221,22 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 		},
 		Charts: []chart{newChart("Lag in records, since your first visit", records, formatAmount), newChart(oldest, behind, formatMillis)},
 	}
+	// The history has only whole figures, and takes a point only every few seconds.
+	c.Charts[0].Now, c.Charts[1].Now = lagCell(lag).Text, behindCell(lag).Text
 	if d.Type == operate.ShareGroup {
 		addShareSummary(c, d)
 	}
 	if d.Problem != "" {
 		c.Notes = append(c.Notes, d.Problem)
 	}
-	if records, _ := lagOf(d); math.IsNaN(records) {
-		c.Notes = append(c.Notes, "The lag is not known, since the leaders of some partitions do not answer.")
-	}
-	if n := v.countUnread(ctx, d); n > 0 {
-		c.Text = "The lag leaves out " + counted(n, "partition") + " of these topics in which the group has no offset."
+	if lag.Failure != "" {
+		c.Notes = append(c.Notes, "The lag is incomplete: "+lag.Failure)
 	}
 	if lag.Uncommitted > 0 {
-		c.Notes = append(c.Notes, "Partitions with "+counted(lag.Uncommitted, "record")+" have no committed offset, and do not count for the lag.")
+		c.Notes = append(c.Notes, "Partitions with "+counted(lag.Uncommitted, "record")+" have no committed offset. "+
+			"The lag is a range, since a consumer may be stuck at the start of those, or may have begun at the end.")
 	}
 	return c, nil
-}
-
-// countUnread returns how many partitions of a group's topics are not among its offsets; 0 if that is not known.
-func (s *session) countUnread(ctx context.Context, d operate.GroupDescription) (n int) {
-	listed := map[string]int{}
-	for _, p := range d.Offsets {
-		listed[p.Topic]++
-	}
-	if len(listed) > 0 {
-		m, _ := s.metadata(ctx, slices.Collect(maps.Keys(listed))...) // empty after an error
-		for name, t := range m.Topics {
-			n += max(0, len(t.Partitions)-listed[name])
-		}
-	}
-	return n
 }
 
 func groupPartitions(ctx context.Context, d operate.GroupDescription) (*content, error) {
@@ -244,12 +250,15 @@ func groupPartitions(ctx context.Context, d operate.GroupDescription) (*content,
 	t := newTable("The group has no offsets and no assigned partitions that you may see.", "Topic", "#Partition", "#Committed", "#End", "#Lag", "#Behind", "Member", "")
 	for _, p := range d.Offsets {
 		var next cell
-		if p.Lag != nil && *p.Lag > 0 {
-			next = links(
-				link{Text: "Unread", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))},
-				link{Text: "Skip a record", URL: changeURL("skip", "group", d.Group, "topic", p.Topic, "partition", itoa(p.Partition))})
+		lag := optional(p.Lag, count)
+		records := link{Text: "Records", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "start")}
+		skip := link{Text: "Skip a record", URL: changeURL("skip", "group", d.Group, "topic", p.Topic, "partition", itoa(p.Partition))}
+		if p.Uncommitted > 0 {
+			lag, next = lagCell(operate.GroupLag{Uncommitted: p.Uncommitted}), links(records, skip)
+		} else if p.Lag != nil && *p.Lag > 0 {
+			next = links(link{Text: "Unread", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))}, skip)
 		}
-		t.add(topicCell(p.Topic), plainNumber(p.Partition), optional(p.Committed, plainNumber), optional(p.End, plainNumber), optional(p.Lag, count), optional(p.BehindMillis, age), text(clients[p.Owner]), next)
+		t.add(topicCell(p.Topic), plainNumber(p.Partition), optional(p.Committed, plainNumber), optional(p.End, plainNumber), lag, optional(p.BehindMillis, age), text(clients[p.Owner]), next)
 	}
 	return &content{Table: t}, nil
 }

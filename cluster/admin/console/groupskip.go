@@ -50,8 +50,12 @@ func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	}
 	record := operate.RecordPlace{Topic: plan.Topic, Partition: plan.Partition, Offset: plan.Offset}
 	arguments, flags := plan.CommandLine()
+	effect := "Its first committed offset there will be " + itoa(plan.New) + "."
+	if plan.Committed != nil {
+		effect = "Its committed offset moves from " + itoa(*plan.Committed) + " to " + itoa(plan.New) + "."
+	}
 	c := &change{
-		summary: "The group will skip record " + record.String() + ", which stays in the topic. Its committed offset moves from " + itoa(*plan.Committed) + " to " + itoa(plan.New) + ".",
+		summary: "The group will skip record " + record.String() + ", which stays in the topic. " + effect,
 		preview: skippedRecord(plan), notes: warningNotes(warnings), button: "Skip record", confirm: group, topics: []string{plan.Topic},
 		Done: "Record " + record.String() + " was skipped.", next: groupCell(group).URL, Command: v.command("group skip", arguments, flags...),
 		apply: func(ctx context.Context) error { return v.cluster.SkipRecord(ctx, plan) },

@@ -306,20 +306,50 @@ func (s *session) addShareOffsets(ctx context.Context, groups []*listedGroup) (n
 	return notes
 }
 
-// lag returns how many records a group has not read in a topic, or in all if topic is "".
+// lag returns how many records a group has not read in a topic, or in all if topic is "". It has only the
+// partitions with an offset.
 func (g *listedGroup) lag(ends offsets, topic string) cell {
-	var sum int64
-	var known, all int
+	return lagCell(g.committedLag(ends, topic))
+}
+
+func (g *listedGroup) committedLag(ends offsets, topic string) operate.GroupLag {
+	l := operate.GroupLag{IsPartial: len(g.committed) == 0}
 	for at, committed := range g.committed {
 		if topic != "" && at.Topic != topic {
 			continue
 		}
-		all++
 		if n, ok := g.unfinished[at]; ok {
-			sum, known = sum+n, known+1
+			l.Records += n
 		} else if end, ok := ends[at]; ok {
-			sum, known = sum+max(0, end-committed), known+1
+			l.Records += max(0, end-committed)
+		} else {
+			l.IsPartial = true
 		}
 	}
-	return partialSum(count(sum), known, all)
+	return l
+}
+
+// lagCell is [listedGroup.lag] with the other partitions of the group's topics, in which it may be stuck
+// before its first commit.
+func (f *topicFigures) lagCell(g *listedGroup, topic string) cell {
+	l := g.committedLag(f.ends, topic)
+	isCounted := map[string]bool{}
+	for read := range g.committed {
+		if g.Type == operate.ShareGroup || isCounted[read.Topic] || topic != "" && read.Topic != topic {
+			continue
+		}
+		isCounted[read.Topic] = true
+		for partition := range f.Topics[read.Topic].Partitions {
+			if _, isCommitted := g.committed.of(read.Topic, partition); isCommitted {
+				continue
+			}
+			start, hasStart := f.starts.of(read.Topic, partition)
+			if end, hasEnd := f.ends.of(read.Topic, partition); hasStart && hasEnd {
+				l.Uncommitted += max(0, end-start)
+			} else {
+				l.IsPartial = true
+			}
+		}
+	}
+	return lagCell(l)
 }

@@ -275,7 +275,7 @@ func (v *visit) readersOf(ctx context.Context, f *topicFigures, name string) *co
 	for _, g := range groups {
 		for at := range g.committed {
 			if at.Topic == name {
-				t.add(groupCell(g.Group.Group), text(string(g.Type)), groupState(g.State), g.lag(f.ends, name))
+				t.add(groupCell(g.Group.Group), text(string(g.Type)), groupState(g.State), f.lagCell(g, name))
 				break
 			}
 		}

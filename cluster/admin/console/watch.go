@@ -42,11 +42,11 @@ type watchedGroup struct {
 	records, behind []point
 }
 
-// addPoint appends a point, unless the last one is very recent, and drops those that are an hour old.
+// addPoint appends a point, or updates the last one if that is very recent. It drops those that are an hour old.
 func addPoint(list []point, value float64) []point {
 	now := time.Now()
 	if n := len(list); n > 0 && now.Sub(list[n-1].at) < sampleInterval/4 {
-		return list
+		return append(list[:n-1:n-1], point{list[n-1].at, value}) // a copy, since pages may still read the list
 	}
 	for len(list) > 0 && now.Sub(list[0].at) > time.Hour {
 		list = list[1:]
@@ -85,14 +85,13 @@ func (w *watch) rates(ends offsets, now time.Time) map[operate.TopicPartition]fl
 
 // lagOf returns the lag of a group in records and milliseconds. Each is NaN if that of a partition is not known.
 func lagOf(d operate.GroupDescription) (records, millis float64) {
-	records, millis = float64(d.Lag().Records), float64(d.Lag().BehindMillis)
-	for _, p := range d.Offsets {
-		if p.Committed != nil && p.Lag == nil {
-			records = math.NaN()
-		}
-		if p.Committed != nil && p.BehindMillis == nil {
-			millis = math.NaN()
-		}
+	lag := d.Lag()
+	records, millis = float64(lag.Records), float64(lag.BehindMillis)
+	if lag.IsPartial {
+		records = math.NaN()
+	}
+	if slices.ContainsFunc(d.Offsets, func(p operate.GroupPartition) bool { return p.Committed != nil && p.BehindMillis == nil }) {
+		millis = math.NaN()
 	}
 	return records, millis
 }

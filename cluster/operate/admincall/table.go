@@ -5,6 +5,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // The structs of wire/message that carry the calls.
@@ -71,6 +72,12 @@ var ShareDetails = query[SharePartition](field(10_000, "WithDetails", sharesRequ
 // on a broker that does not know the call.
 var QueueRecord = call[QueueRecordRequest, share.Standing](
 	field(10_000, "Record", "AlterShareGroupOffsetsRequest"), field(10_000, "Record", "AlterShareGroupOffsetsResponse"))
+
+// Unread asks the leader of a partition for the timestamp of the first record that a consumer gets at each
+// of some offsets, as package backlog defines it. A timestamp is nil if only a fetch can find it. The
+// response may end early, and the client then asks again for the other offsets.
+var Unread = call[[]wire.Offset, []*wire.Timestamp](
+	field(10_001, "Unread", "ListOffsetsRequestPartition"), field(10_001, "Unread", "ListOffsetsResponsePartition"))
 
 // The fields of DescribeLogDirs.
 var (

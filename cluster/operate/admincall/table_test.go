@@ -62,6 +62,8 @@ DescribeLogDirsResponseResult 10001 Capacity
 DescribeLogDirsResponseResult 10002 FreeingBytes
 DescribeShareGroupOffsetsRequest 10000 WithDetails
 DescribeShareGroupOffsetsResponsePartition 10000 Details
+ListOffsetsRequestPartition 10001 Unread
+ListOffsetsResponsePartition 10001 Unread
 ListPartitionReassignmentsRequest 10000 WithBalancer
 ListPartitionReassignmentsRequest 10001 Mirror
 ListPartitionReassignmentsRequest 10002 Backup

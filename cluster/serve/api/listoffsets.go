@@ -49,6 +49,7 @@ var listOffsetsHandler = handle(message.KeyListOffsets, func(b *Broker, r *liste
 	const refused = -1 // in occurrences: the response has the refusal of this partition already
 	response := &message.ListOffsetsResponse{}
 	var lookUps []tierLookUp
+	var unread unreadFinder
 	for _, t := range m.Topics {
 		out := message.ListOffsetsResponseTopic{Name: t.Name}
 		isAllowed := b.may(r, auth.Describe, auth.Topic, t.Name)
@@ -69,6 +70,9 @@ var listOffsetsHandler = handle(message.KeyListOffsets, func(b *Broker, r *liste
 					break
 				}
 				b.listOffset(r.Header.Version, m, t.Name, q, &a)
+				if q.Unread != "" && a.ErrorCode == wire.ErrNone {
+					a.Unread, a.ErrorCode = unread.find(b, t.Name, q)
+				}
 			}
 			out.Partitions = append(out.Partitions, a)
 		}

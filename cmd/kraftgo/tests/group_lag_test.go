@@ -83,13 +83,13 @@ func TestAMemberThatHangsBeforeItsFirstCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line, want := range map[string]string{
-		"group list --lag":               `slow +classic +Stable +1 +- +-\n`,
+		"group list --lag":               `slow +classic +Stable +1 +0\.\.3 +-\n`,
 		"group list --lag --format json": `"uncommitted": 3\n`,
-		"group describe slow --lag":      `\nlag +-\n`,
-		"group describe --all --lag":     `\n1 +- +-\n`,
+		"group describe slow --lag":      `\nlag +0\.\.3\n`,
+		"group describe --all --lag":     `\n1 +0\.\.3 +-\n`,
 	} {
-		if out, stderr, _ := sh.Run("", strings.Fields(line)...); !regexp.MustCompile(want).MatchString(out) || !strings.Contains(stderr, "does not count their 3 records") {
-			t.Errorf("%s printed\n%s%swant %q, and a note about 3 records", line, out, stderr, want)
+		if out, stderr, _ := sh.Run("", strings.Fields(line)...); !regexp.MustCompile(want).MatchString(out) || !strings.Contains(stderr, "group slow has never committed") {
+			t.Errorf("%s printed\n%s%swant %q, and a note about the group", line, out, stderr, want)
 		}
 	}
 	response, err := http.Get("http://" + node.Admin() + "/metrics")

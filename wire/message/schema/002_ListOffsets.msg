@@ -6,6 +6,9 @@
 # v4: leader epochs (KIP-320).
 # v7: -3, the record with the largest time (KIP-734).
 # v8, v9, v11: -4, -5 and -6, for tiered logs (KIP-405, KIP-1005, KIP-1023).
+#
+# The tagged fields are kraftgo's own. Unread has a list of offsets in the request, as JSON. In the response, it has
+# for each of them the timestamp of the first record that a consumer gets there.
 api 2 ListOffsets 0-11 flexible 6+
 
 request
@@ -18,6 +21,7 @@ request
       CurrentLeaderEpoch  leaderEpoch  4+ = -1
       Timestamp           int64
       MaxNumOffsets       int32        0 = 1
+      Unread              string       6+ tag 10001
   TimeoutMs       int32    10+
 
 response
@@ -31,3 +35,4 @@ response
       Timestamp        int64        1+ = -1
       Offset           offset       1+ = -1
       LeaderEpoch      leaderEpoch  4+ = -1
+      Unread           string       6+ tag 10001

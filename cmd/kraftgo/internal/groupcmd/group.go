@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -17,7 +15,6 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
-	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // Command returns 'kraftgo group'.
@@ -111,93 +108,6 @@ func groupList(c *cli.Context) error {
 	})
 }
 
-// groupWithLag is a group with its lag. GroupLag is nil if the lag is not known.
-type groupWithLag struct {
-	operate.Group
-	*operate.GroupLag
-}
-
-// printLags prints groups with their lags, those that are furthest behind first.
-func printLags(c *cli.Context, s *connection.Session, groups []operate.Group) error {
-	var names, shares []string
-	for _, g := range groups {
-		if g.Type == operate.ShareGroup {
-			shares = append(shares, g.Group)
-		} else {
-			names = append(names, g.Group)
-		}
-	}
-	lags, err := s.Cluster.GroupLags(s.Ctx, names...)
-	if err != nil {
-		return err
-	}
-	shareLags, err := s.Cluster.ShareGroupLags(s.Ctx, shares...)
-	if err != nil {
-		return err
-	}
-	maps.Copy(lags, shareLags)
-	out := []groupWithLag{}
-	for _, g := range groups {
-		l := groupWithLag{Group: g}
-		if lag, ok := lags[g.Group]; ok {
-			l.GroupLag = &lag
-			noteUncommitted(c, g.Group, lag)
-		}
-		out = append(out, l)
-	}
-	slices.SortStableFunc(out, func(a, b groupWithLag) int {
-		return cmp.Compare(lags[b.Group.Group].BehindMillis, lags[a.Group.Group].BehindMillis)
-	})
-	return output.PrintData(c, out, func(t *output.Table) {
-		heads := []any{"GROUP", "TYPE", "STATE", "MEMBERS", "LAG", "BEHIND"}
-		if len(shares) > 0 {
-			heads = append(heads, shareHeads...)
-		}
-		t.AddRow(heads...)
-		for _, l := range out {
-			var records, behind string
-			if l.GroupLag != nil {
-				records, behind = lagCells(*l.GroupLag)
-			}
-			row := append([]any{l.Group.Group, l.Type, l.State, l.Members, records, behind}, shareCells(lags[l.Group.Group].Share)...)
-			t.AddRow(row[:len(heads)]...)
-		}
-	})
-}
-
-// lagCells returns the cells LAG and BEHIND. They are empty if a lag of 0 would hide partitions for
-// which nothing is committed.
-func lagCells(lag operate.GroupLag) (records, behind string) {
-	if lag.Records == 0 && lag.Uncommitted > 0 {
-		return "", ""
-	}
-	return output.NumberText(&lag.Records), formatGroupBehind(lag)
-}
-
-// formatGroupBehind is formatBehind for all partitions of a group.
-func formatGroupBehind(lag operate.GroupLag) string {
-	if lag.IsBehindUnknown {
-		return ""
-	}
-	return formatBehind(&lag.BehindMillis)
-}
-
-// noteUncommitted says how many records the lag of a group leaves out.
-func noteUncommitted(c *cli.Context, group string, lag operate.GroupLag) {
-	if lag.Uncommitted > 0 {
-		fmt.Fprintf(c.App.ErrWriter, "note: group %s has never committed in partitions that its members have. The lag does not count their %s\n",
-			escape.Name(group), plural.Count(lag.Uncommitted, "record"))
-	}
-}
-
-// formatBehind returns the age of the first unread record, or "" if that is not known.
-func formatBehind(millis *int64) string {
-	if millis == nil {
-		return ""
-	}
-	return (time.Duration(*millis) * time.Millisecond).Round(100 * time.Millisecond).String()
-}
-
 func groupDescribe(c *cli.Context) error {
 	all, withLag := c.Bool("all"), c.Bool("lag")
 	if all && c.Args().Present() {
@@ -221,26 +131,36 @@ func groupDescribe(c *cli.Context) error {
 			}
 		}
 		out, err := describe(s.Ctx, names...)
-		for i := 0; i < len(out) && err == nil; i++ {
-			if withLag || out[i].Type == operate.ShareGroup {
-				err = s.Cluster.AddBehindMillis(s.Ctx, out[i:i+1])
-			}
-		}
 		if err != nil {
 			return err
 		}
+		hasAge := func(g operate.GroupDescription) bool { return withLag || g.Type == operate.ShareGroup }
+		// The copies share their Offsets with out.
+		aged := slices.DeleteFunc(slices.Clone(out), func(g operate.GroupDescription) bool { return !hasAge(g) })
+		if err := s.Cluster.AddBehindMillis(s.Ctx, aged); err != nil {
+			return err
+		}
+		var gaps lagGaps
 		for _, g := range out {
-			noteUncommitted(c, g.Group, g.Lag())
+			gaps.add(g.Group, g.Lag(), hasAge(g))
 		}
 		if slices.ContainsFunc(out, func(g operate.GroupDescription) bool { return len(g.Offsets) == 0 }) {
 			rights.WarnOfHiddenItems(c, s, "describe topic TOPIC")
 		}
-		return output.PrintData(c, out, func(t *output.Table) {
+		err = output.PrintData(c, out, func(t *output.Table) {
 			printGroups(t, out, withLag)
 			if all && withLag {
 				printTotalLag(t, out)
 			}
 		})
+		gaps.printNotes(c)
+		if withLag {
+			return cmp.Or(err, gaps.err())
+		}
+		if incomplete := gaps.err(); incomplete != nil { // the members and offsets, which were asked for, are whole
+			output.PrintNote(c, "warning: %v", incomplete)
+		}
+		return err
 	})
 }
 
@@ -292,7 +212,7 @@ func printGroups(t *output.Table, groups []operate.GroupDescription, withLag boo
 		}
 		t.AddRow(heads...)
 		for _, o := range g.Offsets {
-			row := []any{o.Topic, o.Partition, output.NumberText(o.Committed), output.NumberText(o.End), output.NumberText(o.Lag), o.Owner}
+			row := []any{o.Topic, o.Partition, output.NumberText(o.Committed), output.NumberText(o.End), partitionLagCell(o), o.Owner}
 			if withLag {
 				row = append(row, formatBehind(o.BehindMillis))
 			}

@@ -26,8 +26,9 @@ func printShareTotals(t *output.Table, g operate.GroupDescription) {
 	if lag.Share != nil && lag.Share.Blocked != nil {
 		t.AddRow("ordering", "key")
 	}
-	t.AddRow("lag", lag.Records)
-	t.AddRow("behind", formatGroupBehind(lag))
+	records, behind := lagCells(lag)
+	t.AddRow("lag", records)
+	t.AddRow("behind", behind)
 	if r := lag.Share; r != nil {
 		t.AddRow("waiting", r.Waiting)
 		t.AddRow("delayed", r.Delayed)

@@ -33,7 +33,7 @@ that command skips no other record if it runs again. --yes needs TOPIC:PARTITION
 By default, the record is the next one that a read_committed consumer gets: transaction markers, aborted records and the gaps of
 compaction are passed. Consumers commit in batches, so theirs may be a later one: give --offset from their error. The records before it
 are then skipped too, which --max-records must allow. --offset may also name a record of an aborted or open transaction, which only
-read_uncommitted consumers get.
+read_uncommitted consumers get. Before the group's first commit in a partition, the default is its first record, and --yes needs --offset.
 
 The group must have no members. A consumer in a restart loop is a member nearly all the time: stop it, skip, and start it again. After
 a crash it stays a member until its session expires: --wait waits for that, and 'kraftgo group kick' ends it at once.
@@ -138,6 +138,8 @@ func groupSkip(c *cli.Context) error {
 		case report.DryRun:
 		case plan.Queue != nil && query.Offset == nil: // the oldest record changes all the time
 			return exit.Refuse("nothing was changed, since a share group needs the offset of the record. For its oldest one, run: %s", command)
+		case plan.Committed == nil && query.Offset == nil: // consumers that began at the end would be moved back
+			return exit.Refuse("nothing was changed, since the group has no committed offset in this partition. If the consumer's error names offset %d, run: %s", plan.Offset, command)
 		case plan.Before >= c.Int64("max-records"):
 			return exit.Refuse("nothing was changed, since %s. To allow that, run: %s", plan.DescribeBefore(), command)
 		case plan.Aborted > 0 && query.Offset == nil:
@@ -222,7 +224,7 @@ func (r skipReport) addTo(t *output.Table) {
 	}
 	t.AddRow("partition", operate.TopicPartition{Topic: r.Topic, Partition: r.Partition})
 	if r.Queue == nil {
-		t.AddRow("committed", *r.Committed)
+		t.AddRow("committed", output.NumberText(r.Committed))
 		t.AddRow("new", r.New)
 	} else {
 		t.AddRow("deliveries", r.Queue.Deliveries)

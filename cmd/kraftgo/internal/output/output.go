@@ -101,6 +101,20 @@ func NumberText(n *int64) string {
 	return strconv.FormatInt(*n, 10)
 }
 
+// AtLeast is the mark before a figure that lacks some of its parts. It has no blank, since scripts split lines there.
+const AtLeast = ">="
+
+// SumText returns the cell for a sum. One that lacks some of its parts is marked, or is "" if it says nothing.
+func SumText(sum int64, isPartial bool) string {
+	switch {
+	case !isPartial:
+		return NumberText(&sum)
+	case sum == 0:
+		return ""
+	}
+	return AtLeast + NumberText(&sum)
+}
+
 // StartTable begins another table after a blank line. Its columns have widths of their own.
 func (t *Table) StartTable() { fmt.Fprintln(t.w) }
 

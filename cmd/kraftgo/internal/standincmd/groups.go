@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -135,6 +136,10 @@ func (g *groupsCall) describe() error {
 		return err
 	}
 	groups, err := g.Cluster.DescribeGroups(g.Ctx, names...)
+	var coordinators kadm.FindCoordinatorResponses
+	if err == nil && g.has("state") {
+		coordinators = g.Admin.FindGroupCoordinators(g.Ctx, names...)
+	}
 	for _, group := range groups {
 		if len(group.Members) == 0 {
 			fmt.Fprintf(g.warnings, "\nConsumer group '%s' has no active members.\n", escape.Line(group.Group))
@@ -145,7 +150,7 @@ func (g *groupsCall) describe() error {
 		case g.has("members"):
 			g.printMembers(group)
 		case g.has("state"):
-			err = errors.Join(err, g.printState(group))
+			err = errors.Join(err, g.printState(group, coordinators[group.Group]))
 		case len(group.Offsets) > 0:
 			g.printOffsets(group)
 		}
@@ -160,6 +165,9 @@ func (g *groupsCall) printOffsets(group operate.GroupDescription) {
 	}
 	rows := [][]string{strings.Fields("GROUP TOPIC PARTITION CURRENT-OFFSET LOG-END-OFFSET LAG CONSUMER-ID HOST CLIENT-ID")}
 	for _, p := range group.Offsets {
+		if p.Committed == nil && p.Owner == "" { // Kafka's tool does not list it
+			continue
+		}
 		owner := members[p.Owner]
 		rows = append(rows, []string{
 			group.Group, p.Topic, fmt.Sprint(p.Partition), output.NumberText(p.Committed), output.NumberText(p.End), output.NumberText(p.Lag),
@@ -183,8 +191,7 @@ func (g *groupsCall) printMembers(group operate.GroupDescription) {
 	printTable(g.out, rows, 15, 15, 15, 15, 16)
 }
 
-func (g *groupsCall) printState(group operate.GroupDescription) error {
-	broker := g.Admin.FindGroupCoordinators(g.Ctx, group.Group)[group.Group]
+func (g *groupsCall) printState(group operate.GroupDescription, broker kadm.FindCoordinatorResponse) error {
 	if broker.Err != nil {
 		return operate.WrapError("find the coordinator of group "+group.Group, broker.Err)
 	}

@@ -1,6 +1,7 @@
 package topiccmd
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
 )
@@ -40,12 +42,18 @@ func printTopicSizes(c *cli.Context, s *connection.Session, topics []operate.Top
 	for _, t := range topics {
 		out = append(out, sizedTopic{t, sizes[t.Topic]})
 	}
-	return output.PrintData(c, out, func(t *output.Table) {
+	err := output.PrintData(c, out, func(t *output.Table) {
 		t.AddRow("TOPIC", "PARTITIONS", "REPLICAS", "RECORDS", "BYTES", "FIRST", "LAST")
 		for _, topic := range out {
-			t.AddRow(topic.Topic, topic.Partitions, topic.Replicas, topic.Records, topic.Bytes, timeText(topic.First), timeText(topic.Last))
+			records, bytes := output.SumText(topic.Records, topic.Missing > 0), output.SumText(topic.Bytes, topic.MissingBytes > 0)
+			t.AddRow(topic.Topic, topic.Partitions, topic.Replicas, records, bytes, timeText(topic.First), timeText(topic.Last))
 		}
 	})
+	incomplete := slices.DeleteFunc(names, func(name string) bool { return sizes[name].Missing == 0 })
+	if err != nil || len(incomplete) == 0 {
+		return err
+	}
+	return exit.Refuse("the figures of %s lack partitions whose leader does not answer, and 'kraftgo cluster health' may show why", operate.FormatNames(incomplete))
 }
 
 // timeText returns a time in the local zone; "" if it is not known.

@@ -1,0 +1,83 @@
+package console_test
+
+import (
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/admin/console"
+)
+
+// meter counts the responses that the Kafka clients of a console get.
+type meter struct{ responses, fetches, bytes atomic.Int64 }
+
+// OnBrokerRead implements [kgo.HookBrokerRead].
+func (m *meter) OnBrokerRead(_ kgo.BrokerMetadata, key int16, size int, _, _ time.Duration, _ error) {
+	m.responses.Add(1)
+	m.bytes.Add(int64(size))
+	if kmsg.Key(key) == kmsg.Fetch {
+		m.fetches.Add(1)
+	}
+}
+
+// meteredUser returns a user of a console of its own, whose traffic the meter counts.
+func (w *world) meteredUser() (*user, *meter) {
+	m := &meter{}
+	w.options = append(w.options, kgo.WithHooks(m))
+	url, tokens := w.serveOwn(console.Options{})
+	u := w.newUser(url)
+	// The link leads to the overview, which would fill the caches and begin to take samples.
+	u.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	u.base = sessionBase.FindString(u.do("/?token="+<-tokens, nil).header.Get("Location"))
+	return u, m
+}
+
+func TestTheListOfGroupsFetchesNoRecords(t *testing.T) {
+	t.Parallel()
+	w, _ := startSingleNode(t)
+	w.createTopic("pay", 1, 1)
+	const groups = 30
+	for i := range int64(groups) {
+		w.produce(&kgo.Record{Topic: "pay", Timestamp: time.Now().Add(-120 * time.Hour)})
+		w.commit(string(rune('A'+i)), "pay", i)
+	}
+	u, m := w.meteredUser()
+	u.wantText(u.do("/groups", nil), http.StatusOK, "A classic Empty pay 0 30 5 d")
+	if responses, fetches := m.responses.Load(), m.fetches.Load(); responses >= groups || fetches > 0 {
+		t.Errorf("a list of %d groups takes %d requests with %d fetches, want fewer requests than groups, and no fetch", groups, responses, fetches)
+	}
+}
+
+func TestAGroupThatIsStuckBeforeItsFirstCommitCanSkip(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("pay", 2, 1)
+	w.produce(&kgo.Record{Topic: "pay"}, &kgo.Record{Topic: "pay", Partition: 1, Value: []byte("poison")}, &kgo.Record{Topic: "pay", Partition: 1})
+	w.commit("g", "pay", 1)
+	u.wantText(u.do("/groups", nil), http.StatusOK, "g classic Empty pay 0 0 to 2 -")
+	u.wantText(u.do("/topics/pay", nil), http.StatusOK, "g classic Empty 0 to 2")
+	u.wantText(u.do("/group?name=g", nil), http.StatusOK, "first visit 0 to 2", "pay 1 - 2 0 to 2")
+
+	skip := action{kind: "skip", page: "/group?name=g", form: values("offset", "")}
+	review := u.wantText(u.review(u.linkOf(skip), skip), http.StatusOK, "poison", "no committed offset in pay:1", "pay:1 --offset 0 --yes")
+	u.wantText(u.do("/apply", applyForm(review, "g")), http.StatusOK, "pay:1@0 was skipped", "pay 1 1 2 1")
+}
+
+func TestTheLagAboveTheTableIsNewAfterAReset(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("pay", 1, 1)
+	w.produce(&kgo.Record{Topic: "pay"}, &kgo.Record{Topic: "pay"}, &kgo.Record{Topic: "pay"})
+	w.commit("g", "pay", 3)
+	link := u.linkOf(action{kind: "reset", page: "/group?name=g"})
+	review := u.do(link, values("to", "start"))
+	u.wantText(u.do("/group?name=g", nil), http.StatusOK, "first visit 0")
+	page := u.wantText(u.do("/apply", applyForm(review, "g")), http.StatusOK, "were reset", "first visit 3", "pay 0 0 3 3")
+	if last := page.find(`data-points="[^"]*\|(\d+) at [\d:]+;"`); len(last) != 1 || last[0] != "3" {
+		t.Errorf("the chart of the lag ends at %q, want 3", last)
+	}
+}
