@@ -150,7 +150,20 @@ func (c *Client) Broker(ctx context.Context, id int32) (*Broker, error) {
 // listBrokers returns a Survey with the brokers and topics, which any broker can report. The Survey
 // has no quorum, and the fields Unreachable and Cordoned of its brokers are not set.
 func (c *Client) listBrokers(ctx context.Context) (Survey, error) {
-	const doing = "describe the brokers"
+	response, err := c.describeCluster(ctx)
+	if err != nil {
+		return Survey{}, err
+	}
+	metadata, err := requestAnyBroker(ctx, c.allTopics)
+	if err != nil {
+		return Survey{}, WrapError(describingBrokers, err)
+	}
+	return newSurvey(response, metadata.Topics), nil
+}
+
+const describingBrokers = "describe the brokers"
+
+func (c *Client) describeCluster(ctx context.Context) (*kmsg.DescribeClusterResponse, error) {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = true
 	admincall.BrokerNotes.Request.Set(&request.UnknownTags)
@@ -160,14 +173,7 @@ func (c *Client) listBrokers(ctx context.Context) (Survey, error) {
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}
-	if err != nil {
-		return Survey{}, WrapError(doing, err)
-	}
-	metadata, err := requestAnyBroker(ctx, c.allTopics)
-	if err != nil {
-		return Survey{}, WrapError(doing, err)
-	}
-	return newSurvey(response, metadata.Topics), nil
+	return response, WrapError(describingBrokers, err)
 }
 
 // newSurvey returns a Survey without the quorum, from the brokers in a response and the topics of

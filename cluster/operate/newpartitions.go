@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"strings"
+	"slices"
 
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
@@ -13,18 +13,20 @@ import (
 // refuse: the compaction of its records. It leaves out a topic whose settings the client may not describe.
 func (c *Client) NewPartitionWarnings(ctx context.Context, topics ...string) map[string][]string {
 	warnings := map[string][]string{}
-	for _, topic := range topics {
-		if strings.Contains(c.TopicSetting(ctx, topic, cleanupPolicy), "compact") && c.mayHaveRecords(ctx, topic) {
+	isCompacted := c.findCompacted(ctx, topics)
+	compacted := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !isCompacted[topic] })
+	if len(compacted) == 0 { // no names would stand for all topics
+		return warnings
+	}
+	starts, startErr := c.FindOffsets(ctx, Position{Kind: AtStart}, compacted...)
+	ends, endErr := c.EndOffsets(ctx, false, compacted...)
+	for _, topic := range compacted {
+		// After an error, any of them may have records.
+		if startErr != nil || endErr != nil || !maps.Equal(starts[topic], ends[topic]) {
 			text := fmt.Sprintf("topic %s is compacted, and more partitions move its keys. Their old values would stay in the old partitions, where no new value "+
 				"or tombstone replaces them. Copy the records to a larger topic with 'kraftgo topic copy' instead", escape.Name(topic))
 			warnings[topic] = []string{text}
 		}
 	}
 	return warnings
-}
-
-func (c *Client) mayHaveRecords(ctx context.Context, topic string) bool {
-	starts, startErr := c.FindOffsets(ctx, Position{Kind: AtStart}, topic)
-	ends, err := c.EndOffsets(ctx, false, topic)
-	return startErr != nil || err != nil || !maps.Equal(starts[topic], ends[topic])
 }

@@ -83,11 +83,15 @@ func (c *Client) reportedSettings(ctx context.Context, r Resource, names []strin
 	if len(response.Resources) != 1 {
 		return nil, refuse("%s: the broker did not answer about it", doing)
 	}
-	answer := response.Resources[0]
+	return newSettings(r, response.Resources[0])
+}
+
+// newSettings returns the settings in a broker's answer about a resource, sorted by name.
+func newSettings(r Resource, answer kmsg.DescribeConfigsResponseResource) ([]Setting, error) {
 	if r.Type == kmsg.ConfigResourceTypeTopic && answer.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 		return nil, refuseMissingTopic(r.Name)
 	}
-	if err := wrapCode(doing, answer.ErrorCode, answer.ErrorMessage); err != nil {
+	if err := wrapCode("describe the settings of "+r.String(), answer.ErrorCode, answer.ErrorMessage); err != nil {
 		return nil, err
 	}
 	out := []Setting{}

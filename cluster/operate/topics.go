@@ -2,15 +2,10 @@ package operate
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // Topic returns what a broker knows about a topic. It is an error if the topic does not exist. The
@@ -20,11 +15,15 @@ func (c *Client) Topic(ctx context.Context, name string) (kadm.TopicDetail, erro
 	if err != nil {
 		return kadm.TopicDetail{}, WrapError("look up topic "+name, err)
 	}
-	detail := m.Topics[name]
-	if errors.Is(detail.Err, kerr.UnknownTopicOrPartition) {
-		return detail, c.refuseMisspeltTopic(ctx, name)
+	return m.Topics[name], c.checkTopic(ctx, name, m.Topics[name].Err)
+}
+
+// checkTopic returns the Error for the error code in a topic's metadata, or nil.
+func (c *Client) checkTopic(ctx context.Context, name string, code error) error {
+	if errors.Is(code, kerr.UnknownTopicOrPartition) {
+		return c.refuseMisspeltTopic(ctx, name)
 	}
-	return detail, WrapError("look up topic "+name, detail.Err)
+	return WrapError("look up topic "+name, code)
 }
 
 // TopicSummary is the size of a topic.
@@ -50,147 +49,6 @@ func (c *Client) Topics(ctx context.Context) ([]TopicSummary, error) {
 		out = append(out, TopicSummary{t.Topic, len(t.Partitions), counts[t.Topic], t.IsInternal})
 	}
 	return out, nil
-}
-
-// TopicDescription is a topic with its partitions.
-type TopicDescription struct {
-	Topic      string                 `json:"topic"`
-	ID         string                 `json:"id"`
-	Internal   bool                   `json:"internal"`
-	Configs    map[string]string      `json:"configs"` // only those that are set on the topic
-	Partitions []PartitionDescription `json:"partitions"`
-}
-
-// PartitionDescription is a partition with its replicas. Eligible and LastKnown are empty while all
-// replicas are in sync.
-type PartitionDescription struct {
-	Partition int32   `json:"partition"`
-	Leader    int32   `json:"leader"` // -1: none
-	Epoch     int32   `json:"epoch"`
-	Replicas  []int32 `json:"replicas"`
-	InSync    []int32 `json:"isr"`
-	Offline   []int32 `json:"offline"`
-	Eligible  []int32 `json:"eligible"` // replicas that may lead though they are not in sync (KIP-966)
-	// LastKnown are replicas that were in sync or eligible, and may have lost records since. If no
-	// replica is in sync or eligible, the partition has no leader until a replica in LastKnown
-	// comes back.
-	LastKnown []int32 `json:"last_known"`
-	// Tiers is nil unless the topic is tiered.
-	Tiers *PartitionTiers `json:"tiers,omitempty"`
-}
-
-// DescribeTopics describes topics, in the order of names. It is an error if one does not exist.
-func (c *Client) DescribeTopics(ctx context.Context, names ...string) ([]TopicDescription, error) {
-	configs, err := c.admin.DescribeTopicConfigs(ctx, names...)
-	if err != nil {
-		return nil, WrapError("describe settings", err)
-	}
-	var out []TopicDescription
-	for _, name := range names {
-		detail, err := c.Topic(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		config, err := configs.On(name, nil)
-		if err = errors.Join(err, config.Err); err != nil {
-			return nil, WrapAnswer("describe the settings of topic "+name, err, config.ErrMessage)
-		}
-		out = append(out, c.describeTopic(ctx, detail, config))
-	}
-	return out, nil
-}
-
-// DescribeTopicsAsAllowed is [Client.DescribeTopics] for a user who may lack the permission to
-// describe settings. Configs is nil for such a topic, and its partitions have no Tiers.
-func (c *Client) DescribeTopicsAsAllowed(ctx context.Context, names ...string) ([]TopicDescription, error) {
-	out, err := c.DescribeTopics(ctx, names...)
-	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return out, err
-	}
-	// The client library fails a whole request for one refusal, so each topic needs its own.
-	for _, name := range names {
-		detail, err := c.Topic(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		described, err := c.DescribeTopics(ctx, name)
-		switch {
-		case errors.Is(err, kerr.TopicAuthorizationFailed):
-			d := c.describeTopic(ctx, detail, kadm.ResourceConfig{})
-			d.Configs = nil
-			out = append(out, d)
-		case err != nil:
-			return nil, err
-		default:
-			out = append(out, described...)
-		}
-	}
-	return out, nil
-}
-
-// describeTopic requests what the metadata and the settings of a topic lack for its description.
-func (c *Client) describeTopic(ctx context.Context, detail kadm.TopicDetail, config kadm.ResourceConfig) TopicDescription {
-	d := newTopicDescription(detail, config)
-	if slices.ContainsFunc(d.Partitions, func(p PartitionDescription) bool { return len(p.InSync) < len(p.Replicas) }) {
-		c.addEligible(ctx, &d)
-	}
-	tiers := c.Tiers(ctx, d.Topic, d.Configs)
-	for i := range d.Partitions {
-		d.Partitions[i].Tiers = tiers[d.Partitions[i].Partition]
-	}
-	return d
-}
-
-func newTopicDescription(from kadm.TopicDetail, described kadm.ResourceConfig) TopicDescription {
-	out := TopicDescription{
-		Topic: from.Topic, ID: base64.RawURLEncoding.EncodeToString(from.ID[:]), Internal: from.IsInternal,
-		Configs: map[string]string{}, Partitions: []PartitionDescription{},
-	}
-	for _, p := range from.Partitions.Sorted() {
-		out.Partitions = append(out.Partitions, PartitionDescription{
-			Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch,
-			Replicas: append([]int32{}, p.Replicas...), InSync: append([]int32{}, p.ISR...), Offline: append([]int32{}, p.OfflineReplicas...),
-			Eligible: []int32{}, LastKnown: []int32{},
-		})
-	}
-	for _, entry := range described.Configs {
-		if entry.Source == kmsg.ConfigSourceDynamicTopicConfig || config.TurnsTieringOn(entry.Key, entry.Value) {
-			out.Configs[entry.Key] = entry.MaybeValue()
-		}
-	}
-	return out
-}
-
-// addEligible sets Eligible and LastKnown of a topic's partitions by a DescribeTopicPartitions
-// request. If the request fails, or the cluster does not support it, both stay empty: the rest of
-// the description is still useful.
-func (c *Client) addEligible(ctx context.Context, d *TopicDescription) {
-	byNumber := map[int32]*PartitionDescription{}
-	for i := range d.Partitions {
-		byNumber[d.Partitions[i].Partition] = &d.Partitions[i]
-	}
-	request := kmsg.NewPtrDescribeTopicPartitionsRequest()
-	topic := kmsg.NewDescribeTopicPartitionsRequestTopic()
-	topic.Topic = d.Topic
-	request.Topics = append(request.Topics, topic)
-	for {
-		response, err := request.RequestWith(ctx, c.kafka)
-		if err != nil || len(response.Topics) != 1 || response.Topics[0].ErrorCode != 0 {
-			return
-		}
-		for _, from := range response.Topics[0].Partitions {
-			if p := byNumber[from.Partition]; p != nil {
-				p.Eligible, p.LastKnown = append([]int32{}, from.EligibleLeaderReplicas...), append([]int32{}, from.LastKnownELR...)
-			}
-		}
-		next := response.NextCursor
-		if next == nil || next.Topic != d.Topic || request.Cursor != nil && next.Partition <= request.Cursor.Partition {
-			return
-		}
-		cursor := kmsg.NewDescribeTopicPartitionsRequestCursor()
-		cursor.Topic, cursor.Partition = next.Topic, next.Partition
-		request.Cursor = &cursor
-	}
 }
 
 // TopicSetting returns the effective value of a topic's setting, which may be a default. It returns

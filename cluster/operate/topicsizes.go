@@ -114,15 +114,28 @@ func SumTopicSizes(partitions map[TopicPartition]PartitionSize) map[string]Topic
 // result also has the replicas that their brokers cannot compact, and those that hold back the
 // removal of tombstones.
 func (c *Client) TopicProblems(ctx context.Context, topic string) ([]Problem, error) {
-	s, partitions, err := c.surveyTopic(ctx, topic)
+	problems, err := c.ProblemsOfTopics(ctx, topic)
+	return problems[topic], err
+}
+
+// ProblemsOfTopics is [Client.TopicProblems] for many topics, by name.
+func (c *Client) ProblemsOfTopics(ctx context.Context, topics ...string) (map[string][]Problem, error) {
+	s, err := c.surveyTopics(ctx, topics...)
 	if err != nil {
 		return nil, err
 	}
-	problems := c.problemsOfWrites(ctx, &s, topic, partitions, true)
-	replicas := func(p kadm.PartitionDetail) []int32 { return p.Replicas }
-	dirs := c.logDirsWith(ctx, &s, partitions, replicas)
-	for _, d := range dirs {
-		problems = append(problems, d.compactionNotes()...)
+	var all []kadm.PartitionDetail
+	s.Topics.EachPartition(func(p kadm.PartitionDetail) { all = append(all, p) })
+	minInSync := c.minInSyncOf(ctx, s.Topics.Names()...)
+	faults := c.leaderFaults(ctx, &s, all)
+	dirs := c.logDirsWith(ctx, &s, all, func(p kadm.PartitionDetail) []int32 { return p.Replicas })
+	out := map[string][]Problem{}
+	for name, t := range s.Topics {
+		problems := append(s.writeProblems(t.Partitions.Sorted(), minInSync[name]), faults[name]...)
+		for _, d := range dirs[name] {
+			problems = append(problems, d.compactionNotes()...)
+		}
+		out[name] = append(problems, removalNotes(&s, dirs[name])...)
 	}
-	return append(problems, removalNotes(&s, dirs)...), nil
+	return out, nil
 }

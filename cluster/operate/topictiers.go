@@ -19,22 +19,35 @@ type PartitionTiers struct {
 // Tiers returns the tiers of a topic with these settings, by partition. It has none unless the topic is tiered, and leaves out
 // the partitions whose leader does not answer.
 func (c *Client) Tiers(ctx context.Context, topic string, configs map[string]string) map[int32]*PartitionTiers {
-	if !strings.EqualFold(strings.TrimSpace(configs["remote.storage.enable"]), "true") {
+	if !isTiered(configs) {
 		return nil
 	}
+	details, _ := c.lookUpTopics(ctx, []string{topic}) // nil after an error
+	out := map[int32]*PartitionTiers{}
+	for at, tiers := range c.tiersOf(ctx, details) {
+		out[at.Partition] = tiers
+	}
+	return out
+}
+
+func isTiered(configs map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(configs["remote.storage.enable"]), "true")
+}
+
+// tiersOf is [Client.Tiers] for topics that are known to be tiered.
+func (c *Client) tiersOf(ctx context.Context, topics kadm.TopicDetails) map[TopicPartition]*PartitionTiers {
 	ctx, cancel := context.WithTimeout(ctx, slowResponseTimeout)
 	defer cancel()
-	starts, _ := c.admin.ListStartOffsets(ctx, topic) // each partition has its own error
-	locals, _ := c.admin.ListLocalLogStartOffsets(ctx, topic)
-	ends, _ := c.admin.ListEndOffsets(ctx, topic)
-	tiers := map[int32]*PartitionTiers{}
-	starts.Each(func(start kadm.ListedOffset) {
-		local, hasLocal := locals.Lookup(topic, start.Partition)
-		end, hasEnd := ends.Lookup(topic, start.Partition)
-		if hasLocal && hasEnd && start.Err == nil && local.Err == nil && end.Err == nil {
-			tiers[start.Partition] = &PartitionTiers{start.Offset, local.Offset, end.Offset}
+	partitions := partitionsOf(topics)
+	starts := c.listOffsets(ctx, partitions, atLogStart)
+	locals := c.listOffsets(ctx, partitions, atLocalStart)
+	ends := c.listOffsets(ctx, partitions, atLogEnd)
+	tiers := map[TopicPartition]*PartitionTiers{}
+	for _, at := range partitions {
+		if start, local, end := starts[at], locals[at], ends[at]; cmp.Or(start.err, local.err, end.err) == nil {
+			tiers[at] = &PartitionTiers{start.offset, local.offset, end.offset}
 		}
-	})
+	}
 	return tiers
 }
 

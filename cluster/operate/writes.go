@@ -20,14 +20,19 @@ import (
 // allInSync says that the producer waits for all replicas in sync (acks=all). The result is empty
 // if the cluster reports no reason.
 func (c *Client) WriteProblems(ctx context.Context, topic string, partitions []int32, allInSync bool) ([]Problem, error) {
-	s, details, err := c.surveyTopic(ctx, topic)
+	s, err := c.surveyTopics(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
+	details := s.Topics[topic].Partitions.Sorted()
 	if len(partitions) > 0 {
 		details = slices.DeleteFunc(details, func(p kadm.PartitionDetail) bool { return !slices.Contains(partitions, p.Partition) })
 	}
-	if problems := c.problemsOfWrites(ctx, &s, topic, details, allInSync); len(problems) > 0 {
+	minInSync := 0
+	if allInSync {
+		minInSync = c.minInSyncOf(ctx, topic)[topic]
+	}
+	if problems := append(s.writeProblems(details, minInSync), c.leaderFaults(ctx, &s, details)[topic]...); len(problems) > 0 {
 		return problems, nil
 	}
 	reports := c.resourceReports(ctx, &s, func(id int32) bool {
@@ -40,28 +45,33 @@ func (c *Client) WriteProblems(ctx context.Context, topic string, partitions []i
 	return append(reports.fullDisks(), reports.reachedBounds(kind)...), nil
 }
 
-// surveyTopic returns the brokers, with those marked that cannot be reached, and the partitions of
-// a topic in ascending order.
-func (c *Client) surveyTopic(ctx context.Context, topic string) (Survey, []kadm.PartitionDetail, error) {
-	s, err := c.listBrokers(ctx)
+// surveyTopics returns a Survey with only some topics, and with the brokers marked that cannot be reached.
+func (c *Client) surveyTopics(ctx context.Context, topics ...string) (Survey, error) {
+	response, err := c.describeCluster(ctx)
 	if err != nil {
-		return s, nil, err
+		return Survey{}, err
 	}
-	detail, exists := s.Topics[topic]
-	if !exists || detail.Err != nil {
-		return s, nil, refuse("topic %s does not exist any more", topic)
+	details, err := requestAnyBroker(ctx, func(ctx context.Context) (kadm.TopicDetails, error) { return c.lookUpTopics(ctx, topics) })
+	if err != nil {
+		return Survey{}, err
+	}
+	s := newSurvey(response, details)
+	for _, topic := range topics {
+		if s.Topics[topic].Err != nil {
+			return s, refuse("topic %s does not exist any more", topic)
+		}
 	}
 	c.markUnreachable(ctx, s.Brokers)
-	return s, detail.Partitions.Sorted(), nil
+	return s, nil
 }
 
-// problemsOfWrites is WriteProblems for a caller that has the result of surveyTopic.
-func (c *Client) problemsOfWrites(ctx context.Context, s *Survey, topic string, partitions []kadm.PartitionDetail, allInSync bool) []Problem {
-	minInSync := 0
-	if allInSync {
-		minInSync, _ = strconv.Atoi(c.TopicSetting(ctx, topic, "min.insync.replicas")) // 0 if it is not known
+// minInSyncOf returns min.insync.replicas of some topics; 0: it is not known.
+func (c *Client) minInSyncOf(ctx context.Context, topics ...string) map[string]int {
+	out := map[string]int{}
+	for name, settings := range c.settingsOfTopics(ctx, topics, []string{minInSyncSetting}) {
+		out[name], _ = strconv.Atoi(settings[minInSyncSetting])
 	}
-	return append(s.writeProblems(partitions, minInSync), c.leaderFaults(ctx, s, partitions)...)
+	return out
 }
 
 // writeProblems returns why partitions take no records, as far as the Survey shows it: they have no
@@ -96,41 +106,60 @@ func (s *Survey) formatReplicas(brokers []int32) string {
 	return strings.Join(words, ", ")
 }
 
-// leaderFaults returns the reasons why clients cannot write or read some partitions of one topic.
+// leaderFaults returns the reasons why clients cannot write or read some partitions, by topic.
 // It requests these reasons from the leaders of the partitions.
-func (c *Client) leaderFaults(ctx context.Context, s *Survey, partitions []kadm.PartitionDetail) []Problem {
-	var out []Problem
-	for _, d := range c.logDirsWith(ctx, s, partitions, func(p kadm.PartitionDetail) []int32 { return []int32{p.Leader} }) {
-		out = append(out, d.problems()...)
+func (c *Client) leaderFaults(ctx context.Context, s *Survey, partitions []kadm.PartitionDetail) map[string][]Problem {
+	out := map[string][]Problem{}
+	for topic, dirs := range c.logDirsWith(ctx, s, partitions, func(p kadm.PartitionDetail) []int32 { return []int32{p.Leader} }) {
+		for _, d := range dirs {
+			out[topic] = append(out[topic], d.problems()...)
+		}
+		sortByText(out[topic])
 	}
-	sortByText(out)
 	return out
 }
 
-// logDirsWith requests log directories that describe only the given partitions of one topic. For
-// each partition it asks the brokers that brokersOf returns, if they can be reached. The result is
-// ordered by broker.
-func (c *Client) logDirsWith(ctx context.Context, s *Survey, partitions []kadm.PartitionDetail, brokersOf func(kadm.PartitionDetail) []int32) []LogDir {
-	partitionsByBroker := map[int32][]int32{}
+// logDirsWith returns, for each topic, log directories that describe only its given partitions. For
+// each partition it asks the brokers that brokersOf returns, if they can be reached. The directories
+// are ordered by broker.
+func (c *Client) logDirsWith(ctx context.Context, s *Survey, partitions []kadm.PartitionDetail, brokersOf func(kadm.PartitionDetail) []int32) map[string][]LogDir {
+	asked := map[int32]map[string][]int32{}
 	for _, p := range partitions {
 		for _, id := range brokersOf(p) {
-			partitionsByBroker[id] = append(partitionsByBroker[id], p.Partition)
+			if asked[id] == nil {
+				asked[id] = map[string][]int32{}
+			}
+			asked[id][p.Topic] = append(asked[id][p.Topic], p.Partition)
 		}
 	}
 	var mu sync.Mutex // guards out
-	var out []LogDir
-	isAsked := func(b *Broker) bool { return len(partitionsByBroker[b.ID]) > 0 && b.isAlive() && !b.Unreachable }
+	out := map[string][]LogDir{}
+	isAsked := func(b *Broker) bool { return len(asked[b.ID]) > 0 && b.isAlive() && !b.Unreachable }
 	requestEachBroker(ctx, s.Brokers, isAsked, func(ctx context.Context, b *Broker) {
 		request := kmsg.NewPtrDescribeLogDirsRequest()
-		request.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: partitions[0].Topic, Partitions: partitionsByBroker[b.ID]}}
+		for topic, numbers := range asked[b.ID] {
+			request.Topics = append(request.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: topic, Partitions: numbers})
+		}
 		response, err := requestTo[*kmsg.DescribeLogDirsResponse](ctx, c, b.ID, request)
 		if err != nil {
 			return
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		out = append(out, newLogDirs(b.ID, response)...)
+		for _, dir := range response.Dirs {
+			byName := map[string][]kmsg.DescribeLogDirsResponseDirTopic{}
+			for _, t := range dir.Topics {
+				byName[t.Topic] = append(byName[t.Topic], t)
+			}
+			// A directory that has failed lists no topics, and may be that of any of them.
+			for topic := range asked[b.ID] {
+				dir.Topics = byName[topic]
+				out[topic] = append(out[topic], newLogDirs(b.ID, &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}})...)
+			}
+		}
 	})
-	slices.SortStableFunc(out, func(a, b LogDir) int { return cmp.Compare(a.Broker, b.Broker) })
+	for _, dirs := range out {
+		slices.SortStableFunc(dirs, func(a, b LogDir) int { return cmp.Compare(a.Broker, b.Broker) })
+	}
 	return out
 }

@@ -80,8 +80,13 @@ func (p *planner) planTopics(ctx context.Context) error {
 
 // checkNewPartitions refuses those of a compacted topic with records, unless Force allows them.
 func (p *planner) checkNewPartitions(ctx context.Context, changes []*Change) {
+	var names []string
 	for _, c := range changes {
-		if warnings := p.cluster.NewPartitionWarnings(ctx, c.Name)[c.Name]; len(warnings) > 0 && !p.Force {
+		names = append(names, c.Name)
+	}
+	byTopic := p.cluster.NewPartitionWarnings(ctx, names...)
+	for _, c := range changes {
+		if warnings := byTopic[c.Name]; len(warnings) > 0 && !p.Force {
 			p.refuse(c.at, "%s, or add the partitions with --force", warnings[0])
 			p.plan.losses++
 		}

@@ -1,6 +1,7 @@
 package standincmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -181,29 +181,25 @@ func (t *topicsCall) describe() error {
 	if err != nil {
 		return err
 	}
+	settings, errs := t.Cluster.TopicSettings(t.Ctx, names...)
 	for _, topic := range topics {
-		settings, err := t.changedSettings(topic.Topic)
-		if err != nil {
+		if err := errs[topic.Topic]; err != nil {
 			return err
 		}
-		printTopic(t.out, topic, settings)
+		printTopic(t.out, topic, changedSettings(settings[topic.Topic]))
 	}
 	return nil
 }
 
 // changedSettings returns NAME=VALUE of the settings that a topic has for itself or from its brokers.
-func (t *topicsCall) changedSettings(topic string) (pairs []string, err error) {
-	resources, err := t.Admin.DescribeTopicConfigs(t.Ctx, topic)
-	for _, resource := range resources {
-		err = errors.Join(err, resource.Err)
-		for _, setting := range resource.Configs {
-			if setting.Source != kmsg.ConfigSourceDefaultConfig {
-				pairs = append(pairs, setting.Key+"="+setting.MaybeValue())
-			}
+func changedSettings(settings []operate.Setting) (pairs []string) {
+	for _, setting := range settings {
+		if setting.Source != "default" {
+			pairs = append(pairs, setting.Name+"="+*cmp.Or(setting.Value, new("")))
 		}
 	}
 	slices.Sort(pairs)
-	return pairs, err
+	return pairs
 }
 
 func printTopic(w io.Writer, topic operate.TopicDescription, settings []string) {

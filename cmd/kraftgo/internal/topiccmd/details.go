@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -95,17 +94,24 @@ func addDetails(c *cli.Context, s *connection.Session, topics []operate.TopicDes
 	for at := range sizes {
 		partitions.Add(at.Topic, at.Partition)
 	}
-	dirs := s.Cluster.ReplicaDirs(s.Ctx, partitions)
+	dirs := map[string][]replicaDirectory{}
+	for _, r := range s.Cluster.ReplicaDirs(s.Ctx, partitions) {
+		dirs[r.Topic] = append(dirs[r.Topic], replicaDirectory{r.Partition, r.Broker, r.Path})
+	}
+	settings, settingErrs := s.Cluster.TopicSettings(s.Ctx, names...)
+	problems, err := s.Cluster.ProblemsOfTopics(s.Ctx, names...)
+	if err != nil {
+		return nil, err
+	}
 	out := []detailedTopic{}
 	for _, t := range topics {
 		d := detailedTopic{TopicDescription: t, Settings: []operate.Setting{}, Problems: []string{}, Directories: []replicaDirectory{}}
-		settings, err := s.Cluster.Settings(s.Ctx, operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: t.Topic})
-		if t.Configs == nil && rights.IsMissing(err) {
+		if err := settingErrs[t.Topic]; t.Configs == nil && rights.IsMissing(err) {
 			d.Settings = nil
 		} else if err != nil {
 			return nil, err
 		}
-		for _, setting := range settings {
+		for _, setting := range settings[t.Topic] {
 			if setting.Source != "default" {
 				d.Settings = append(d.Settings, setting)
 			}
@@ -113,16 +119,8 @@ func addDetails(c *cli.Context, s *connection.Session, topics []operate.TopicDes
 		for _, p := range t.Partitions {
 			d.Sizes = append(d.Sizes, sizes[operate.TopicPartition{Topic: t.Topic, Partition: p.Partition}])
 		}
-		for _, r := range dirs {
-			if r.Topic == t.Topic {
-				d.Directories = append(d.Directories, replicaDirectory{r.Partition, r.Broker, r.Path})
-			}
-		}
-		problems, err := s.Cluster.TopicProblems(s.Ctx, t.Topic)
-		if err != nil {
-			return nil, err
-		}
-		for _, p := range problems {
+		d.Directories = append(d.Directories, dirs[t.Topic]...)
+		for _, p := range problems[t.Topic] {
 			d.Problems = append(d.Problems, p.Text)
 		}
 		out = append(out, d)
