@@ -115,6 +115,13 @@ func (c *Client) MirrorWarnings(ctx context.Context, r Resource, changes ...Sett
 // reportedMirror returns the value of [config.MirroredBy], or "". Unlike [Client.MirrorOf], it needs
 // only the permission for the topic's settings.
 func (c *Client) reportedMirror(ctx context.Context, topic string) string {
+	mirror, _ := c.MirrorSetting(ctx, topic)
+	return mirror
+}
+
+// MirrorSetting is [Client.MirrorOf] by the settings of the topic, which kraftgo 0.7 and newer report. Its cost does
+// not grow with the mirrored topics. The result isAnswered is false if the settings could not be read.
+func (c *Client) MirrorSetting(ctx context.Context, topic string) (mirror string, isAnswered bool) {
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
 	request := kmsg.NewPtrDescribeConfigsRequest()
@@ -123,9 +130,9 @@ func (c *Client) reportedMirror(ctx context.Context, topic string) string {
 	}
 	response, err := request.RequestWith(ctx, c.kafka)
 	if err != nil || len(response.Resources) == 0 {
-		return ""
+		return "", false
 	}
-	return valuesOf(response.Resources[0])[config.MirroredBy]
+	return valuesOf(response.Resources[0])[config.MirroredBy], response.Resources[0].ErrorCode == 0
 }
 
 // lossSettingOf returns the topic setting that can delete records and that k is, or whose default k is in

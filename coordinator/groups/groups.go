@@ -303,7 +303,7 @@ func (c *Coordinator) List(_ Caller, m *message.ListGroupsRequest, reply func(*m
 			isComplete := s.findAllGroups()
 			mu.Lock()
 			for _, g := range s.groups {
-				if l := g.listed(); isInState(l.GroupState) && wanted(m.TypesFilter, l.GroupType) {
+				if l := g.listed(); isInState(l.GroupState) && wanted(m.TypesFilter, l.GroupType) && s.mayRead(l, m.WithOffsetsIn) {
 					a.Groups = append(a.Groups, l)
 				}
 			}
@@ -323,6 +323,19 @@ func (c *Coordinator) List(_ Caller, m *message.ListGroupsRequest, reply func(*m
 			done()
 		})
 	}
+}
+
+// mayRead is false only for a group that is known to have no offset in a topic. The topic may be "".
+func (s *groupShard) mayRead(g message.ListGroupsResponseGroup, topic string) bool {
+	if topic == "" || g.GroupType == "share" { // a share group's offsets have other keys
+		return true
+	}
+	store, ok := s.Store()
+	if !ok {
+		return true
+	}
+	first, err := store.ScanSome(topicOffsetsPrefix(g.GroupID, topic), nil, 0, nil)
+	return first != nil || err != nil
 }
 
 // Delete handles a DeleteGroups request.

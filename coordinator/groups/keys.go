@@ -36,6 +36,13 @@ func offsetsPrefix(group string) []byte {
 	return k
 }
 
+// topicOffsetsPrefix returns the beginning of the keys of a group's offsets in a topic.
+func topicOffsetsPrefix(group, topic string) []byte {
+	const partitionSize = 4
+	k := offsetKey(group, topic, 0)
+	return k[:len(k)-partitionSize]
+}
+
 // prefixOf returns the beginning of the keys of all records of a type.
 func prefixOf(recordType uint16) []byte { return binary.BigEndian.AppendUint16(nil, recordType) }
 

@@ -9,9 +9,12 @@ import "github.com/kraftgo/kraftgo/wire"
 // ListGroups returns all groups that this broker coordinates.
 //
 // v4: filter by state (KIP-518). v5: filter by type (KIP-848).
+//
+// WithOffsetsIn is kraftgo's own. It names a topic, and lets the broker leave out groups without an offset there.
 type ListGroupsRequest struct {
-	StatesFilter []string // v4+
-	TypesFilter  []string // v5
+	StatesFilter  []string // v4+
+	TypesFilter   []string // v5
+	WithOffsetsIn string   // v3+, tag 10001
 }
 
 // APIKey returns KeyListGroups.
@@ -49,7 +52,18 @@ func (m *ListGroupsRequest) decode(r *wire.Reader, version int16) {
 		m.TypesFilter = wire.ReadStrings(r, flex, false)
 	}
 	if flex {
-		r.SkipTags()
+		m.decodeTags(r, version)
+	}
+}
+
+func (m *ListGroupsRequest) decodeTags(r *wire.Reader, version int16) {
+	for t := r.BeginTags(); r.NextTag(&t); {
+		switch {
+		case t.Tag == 10001:
+			m.WithOffsetsIn = r.String(true)
+		default:
+			r.SkipTag()
+		}
 	}
 }
 
@@ -64,7 +78,12 @@ func (m *ListGroupsRequest) Size(version int16) int {
 		n += wire.SizeStrings(m.TypesFilter, flex, false)
 	}
 	if flex {
-		n++
+		n++ // fewer than 128 tagged fields
+		if m.WithOffsetsIn != "" {
+			size := 0
+			size += wire.SizeString(m.WithOffsetsIn, true)
+			n += wire.SizeTag(10001, size)
+		}
 	}
 	return n
 }
@@ -79,7 +98,22 @@ func (m *ListGroupsRequest) AppendTo(b []byte, version int16) []byte {
 		b = wire.AppendStrings(b, m.TypesFilter, flex, false)
 	}
 	if flex {
-		b = append(b, 0)
+		b = m.appendTags(b, version)
+	}
+	return b
+}
+
+func (m *ListGroupsRequest) appendTags(b []byte, version int16) []byte {
+	tags := uint32(0)
+	if m.WithOffsetsIn != "" {
+		tags++
+	}
+	b = wire.AppendUvarint(b, tags)
+	if m.WithOffsetsIn != "" {
+		size := 0
+		size += wire.SizeString(m.WithOffsetsIn, true)
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendString(b, m.WithOffsetsIn, true)
 	}
 	return b
 }

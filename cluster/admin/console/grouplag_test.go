@@ -1,11 +1,14 @@
 package console_test
 
 import (
+	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -79,5 +82,35 @@ func TestTheLagAboveTheTableIsNewAfterAReset(t *testing.T) {
 	page := u.wantText(u.do("/apply", applyForm(review, "g")), http.StatusOK, "were reset", "first visit 3", "pay 0 0 3 3")
 	if last := page.find(`data-points="[^"]*\|(\d+) at [\d:]+;"`); len(last) != 1 || last[0] != "3" {
 		t.Errorf("the chart of the lag ends at %q, want 3", last)
+	}
+}
+
+func TestATopicPageCostsTheSameBesideMoreTopicsAndGroups(t *testing.T) {
+	t.Parallel()
+	w, _ := startSingleNode(t)
+	w.createTopic("pay", 1, 1)
+	w.produce(&kgo.Record{Topic: "pay"})
+	w.commit("reader", "pay", 0)
+	pageBytes := func() int64 {
+		u, m := w.meteredUser() // a new console has no metadata in its cache
+		u.wantText(u.do("/topics/pay", nil), http.StatusOK, "reader classic Empty 1")
+		return m.bytes.Load()
+	}
+	alone := pageBytes()
+	var names []string
+	var everywhere kadm.Offsets
+	for i := range 200 {
+		names = append(names, fmt.Sprintf("pay-%d-%s", i, strings.Repeat("x", 100)))
+		everywhere.AddOffset(names[i], 0, 0, -1)
+	}
+	_, err := w.admin.CreateTopics(w.ctx, 1, 1, nil, names...)
+	w.check(err)
+	w.eventually("the reader has offsets in all topics", func() error { return w.admin.CommitAllOffsets(w.ctx, "reader", everywhere) })
+	for _, name := range names[:50] {
+		w.commit(name, name, 0)
+	}
+	const spareBytes = 2000 // for metadata that a slower run has to request again
+	if beside := pageBytes(); beside > alone+spareBytes {
+		t.Errorf("the page takes %d bytes alone, and %d beside other topics and groups; want about the same", alone, beside)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
 // The requests in this file are for lists. Unlike those of package operate, they return what the other
@@ -198,7 +199,18 @@ type listedGroup struct {
 
 // listGroups returns the groups, sorted by name.
 func (s *session) listGroups(ctx context.Context, brokers kadm.BrokerDetails) (groups []*listedGroup, notes []string) {
-	responses, notes := askEach[*kmsg.ListGroupsResponse](ctx, s, "groups", toAll(brokers, func() kmsg.Request { return kmsg.NewPtrListGroupsRequest() }))
+	return s.listReaders(ctx, brokers, "")
+}
+
+// listReaders is listGroups, but brokers may leave out the groups without an offset in a topic, unless that is "".
+func (s *session) listReaders(ctx context.Context, brokers kadm.BrokerDetails, topic string) (groups []*listedGroup, notes []string) {
+	responses, notes := askEach[*kmsg.ListGroupsResponse](ctx, s, "groups", toAll(brokers, func() kmsg.Request {
+		r := kmsg.NewPtrListGroupsRequest()
+		if topic != "" {
+			admincall.WithOffsetsIn.Set(&r.UnknownTags, topic)
+		}
+		return r
+	}))
 	for _, id := range slices.Sorted(maps.Keys(responses)) {
 		if err := kerr.ErrorForCode(responses[id].ErrorCode); err != nil {
 			notes = append(notes, fmt.Sprintf("Groups of broker %d may be missing: %v", id, err))
@@ -212,8 +224,18 @@ func (s *session) listGroups(ctx context.Context, brokers kadm.BrokerDetails) (g
 	return groups, notes
 }
 
-// addCommitted sets the committed offsets of groups, and the start offsets of share groups.
+// maxNamedOffsets limits the partitions that the requests of addCommitted name for all groups together. Above
+// that, the offsets that the groups have are probably fewer.
+const maxNamedOffsets = 50_000
+
+// addCommitted sets the committed offsets of groups in some topics, and the start offsets of share groups.
 func (s *session) addCommitted(ctx context.Context, groups []*listedGroup, topics kadm.TopicDetails) (notes []string) {
+	var named []kmsg.OffsetFetchRequestGroupTopic // nil: all topics
+	for name, t := range topics {
+		if len(topics) == 1 && len(groups)*len(t.Partitions) <= maxNamedOffsets {
+			named = []kmsg.OffsetFetchRequestGroupTopic{{Topic: name, TopicID: t.ID, Partitions: t.Partitions.Numbers()}}
+		}
+	}
 	byName, requests := map[string]*listedGroup{}, map[int32]kmsg.Request{}
 	for _, g := range groups {
 		if byName[g.Group.Group] = g; g.Type == operate.ShareGroup {
@@ -223,7 +245,7 @@ func (s *session) addCommitted(ctx context.Context, groups []*listedGroup, topic
 			requests[g.coordinator] = kmsg.NewPtrOffsetFetchRequest()
 		}
 		group := kmsg.NewOffsetFetchRequestGroup()
-		group.Group = g.Group.Group
+		group.Group, group.Topics = g.Group.Group, named
 		r := requests[g.coordinator].(*kmsg.OffsetFetchRequest)
 		r.Groups = append(r.Groups, group)
 	}
@@ -240,6 +262,7 @@ func (s *session) addCommitted(ctx context.Context, groups []*listedGroup, topic
 		for _, answer := range r.Groups {
 			g := byName[answer.Group]
 			if g == nil || answer.ErrorCode != 0 {
+				notes = append(notes, missingOffsetsNote(id, answer.ErrorCode)...)
 				continue
 			}
 			g.committed = offsets{}
@@ -252,7 +275,15 @@ func (s *session) addCommitted(ctx context.Context, groups []*listedGroup, topic
 			}
 		}
 	}
-	return append(notes, s.addShareOffsets(ctx, groups)...)
+	return slices.Compact(slices.Sorted(slices.Values(append(notes, s.addShareOffsets(ctx, groups)...))))
+}
+
+// missingOffsetsNote returns a note for a coordinator's error about a group, unless the group is gone or hidden.
+func missingOffsetsNote(broker int32, code int16) []string {
+	if code == 0 || code == kerr.GroupIDNotFound.Code || code == kerr.GroupAuthorizationFailed.Code {
+		return nil
+	}
+	return []string{fmt.Sprintf("Offsets of some groups of broker %d are missing: %v", broker, kerr.ErrorForCode(code))}
 }
 
 func (s *session) addCommittedSingly(ctx context.Context, groups []*listedGroup) {
@@ -284,10 +315,11 @@ func (s *session) addShareOffsets(ctx context.Context, groups []*listedGroup) (n
 		r.Groups = append(r.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.Group.Group})
 	}
 	responses, notes := askEach[*kmsg.DescribeShareGroupOffsetsResponse](ctx, s, "offsets of share groups", requests)
-	for _, r := range responses {
+	for id, r := range responses {
 		for _, answer := range r.Groups {
 			g := byName[answer.GroupID]
 			if g == nil || answer.ErrorCode != 0 {
+				notes = append(notes, missingOffsetsNote(id, answer.ErrorCode)...)
 				continue
 			}
 			g.committed, g.unfinished = offsets{}, offsets{}

@@ -200,7 +200,11 @@ func (v *visit) topicSummary(ctx context.Context, f *topicFigures, name string) 
 	}}
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	if mirror, _ := v.cluster.MirrorOf(ctx, name); mirror != "" { // "" after an error
+	mirror, isAnswered := v.cluster.MirrorSetting(ctx, name)
+	if !isAnswered {
+		mirror, _ = v.cluster.MirrorOf(ctx, name) // "" after an error
+	}
+	if mirror != "" {
 		c.Facts = append(c.Facts, fact{Label: "Mirror", Value: mirror, Hint: "keeps this topic as a read-only copy", URL: mirrorURL(mirror)})
 	}
 	if v.protectedTopics(ctx, name)[name] != nil {
@@ -269,7 +273,7 @@ func partitionsOf(f *topicFigures, name string, tiers map[int32]*operate.Partiti
 }
 
 func (v *visit) readersOf(ctx context.Context, f *topicFigures, name string) *content {
-	groups, notes := v.listGroups(ctx, f.Brokers)
+	groups, notes := v.listReaders(ctx, f.Brokers, name)
 	notes = append(notes, v.addCommitted(ctx, groups, f.Topics)...)
 	t := newTable("No group that you may see has committed offsets in this topic.", "Group", "Type", "State", "#Lag")
 	for _, g := range groups {

@@ -79,6 +79,9 @@ var QueueRecord = call[QueueRecordRequest, share.Standing](
 var Unread = call[[]wire.Offset, []*wire.Timestamp](
 	field(10_001, "Unread", "ListOffsetsRequestPartition"), field(10_001, "Unread", "ListOffsetsResponsePartition"))
 
+// WithOffsetsIn names a topic, and lets a broker leave groups out of its list that have no offset there.
+var WithOffsetsIn = asString(field(10_001, "WithOffsetsIn", "ListGroupsRequest"))
+
 // The fields of DescribeLogDirs.
 var (
 	// WithDisks asks for the next three, which describe the disk of a directory.

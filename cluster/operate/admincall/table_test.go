@@ -62,6 +62,7 @@ DescribeLogDirsResponseResult 10001 Capacity
 DescribeLogDirsResponseResult 10002 FreeingBytes
 DescribeShareGroupOffsetsRequest 10000 WithDetails
 DescribeShareGroupOffsetsResponsePartition 10000 Details
+ListGroupsRequest 10001 WithOffsetsIn
 ListOffsetsRequestPartition 10001 Unread
 ListOffsetsResponsePartition 10001 Unread
 ListPartitionReassignmentsRequest 10000 WithBalancer

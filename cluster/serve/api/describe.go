@@ -52,13 +52,13 @@ var describeLogDirsHandler = handle(message.KeyDescribeLogDirs, func(b *Broker, 
 		}
 	}
 	damages, uncleanable := b.Disk.Damages(), b.Disk.Uncleanable()
-	all := b.Partitions.All()
+	all := slices.DeleteFunc(b.Partitions.All(), func(p *replica.Partition) bool { return wanted != nil && !wanted[p.Name] })
 	slices.SortFunc(all, func(x, y *replica.Partition) int {
 		return cmp.Or(cmp.Compare(x.Name.Topic, y.Name.Topic), cmp.Compare(x.Name.Partition, y.Name.Partition))
 	})
 	for _, p := range all {
 		dir := byPath[path.Dir(p.Log().Dir())]
-		if dir == nil || wanted != nil && !wanted[p.Name] {
+		if dir == nil {
 			continue
 		}
 		if n := len(dir.Topics); n == 0 || dir.Topics[n-1].Name != p.Name.Topic {

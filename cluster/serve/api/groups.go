@@ -109,6 +109,10 @@ var (
 		})
 	})
 	listGroupsHandler = handleAsync(message.KeyListGroups, func(b *Broker, r *listen.Request, m *message.ListGroupsRequest) {
+		// Without the permission, the filter would show which groups read a hidden topic.
+		if topic := m.WithOffsetsIn; topic != "" && (b.Controller.Image().Topic(topic) == nil || !b.mayQuietly(r, auth.Describe, auth.Topic, topic)) {
+			m.WithOffsetsIn = ""
+		}
 		b.Groups.List(coordinatorCaller(r), m, func(response *message.ListGroupsResponse) {
 			if !b.mayClusterQuietly(r, auth.Describe) {
 				response.Groups = slices.DeleteFunc(response.Groups, func(g message.ListGroupsResponseGroup) bool {

@@ -36,7 +36,7 @@ var handlers = []*handler{
 	needs(longResponse(describeShareGroupOffsetsHandler), need{auth.Describe, auth.Group}, need{auth.Describe, auth.Topic}),
 	needs(alterShareGroupOffsetsHandler, need{auth.Read, auth.Group}, need{auth.Read, auth.Topic}, need{auth.Describe, auth.Topic}),
 	needs(deleteShareGroupOffsetsHandler, need{auth.Delete, auth.Group}, need{auth.Read, auth.Topic}),
-	needs(longResponse(listGroupsHandler), need{auth.Describe, auth.Cluster}, need{auth.Describe, auth.Group}),
+	needs(longResponse(listGroupsHandler), need{auth.Describe, auth.Cluster}, need{auth.Describe, auth.Group}, need{auth.Describe, auth.Topic}),
 	openToAll(saslHandshakeHandler),
 	openToAll(apiVersionsHandler),
 	needs(servedByController(createTopicsHandler), need{auth.Create, auth.Cluster}, need{auth.Create, auth.Topic}, need{auth.DescribeConfigs, auth.Topic}),
