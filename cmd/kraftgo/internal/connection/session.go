@@ -24,7 +24,7 @@ import (
 const (
 	// ReachTimeout is how long a command waits until any broker answers.
 	ReachTimeout = 8 * time.Second
-	// RequestTimeout is how long all requests of an administrative command may take together.
+	// RequestTimeout is how long all requests of an administrative command may take together; but see WithReading.
 	RequestTimeout = operate.RequestTimeout
 )
 
@@ -37,6 +37,8 @@ type Session struct {
 	Cluster *operate.Client
 	cancel  func()
 	notice  *time.Timer // set by WithSession: prints a notice that there is no answer yet
+
+	responses *responseHook
 }
 
 // noticeDelay is how long a command waits for an answer before it prints that it waits.
@@ -57,7 +59,8 @@ func OpenWithin(parent context.Context, c *cli.Context, timeout time.Duration) (
 
 // OpenWith opens a session with the given settings. Otherwise it is like OpenWithin.
 func OpenWith(parent context.Context, s Settings, timeout time.Duration) (*Session, error) {
-	client, err := kgo.NewClient(append(s.Options[:len(s.Options):len(s.Options)], kgo.RetryTimeout(timeout))...)
+	responses := &responseHook{}
+	client, err := kgo.NewClient(append(slices.Clip(s.Options), kgo.RetryTimeout(timeout), kgo.WithHooks(responses))...)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +90,7 @@ func OpenWith(parent context.Context, s Settings, timeout time.Duration) (*Sessi
 	}
 	// The login works. So if a connection of a further client ends at its first request, that broker has died.
 	s.Options = slices.Clip(append(slices.Clip(s.Options), kgo.AlwaysRetryEOF()))
-	out := &Session{Settings: s, Client: client, Admin: kadm.NewClient(client), Cluster: operate.NewClient(client)}
+	out := &Session{Settings: s, Client: client, Admin: kadm.NewClient(client), Cluster: operate.NewClient(client), responses: responses}
 	out.Ctx, out.cancel = context.WithTimeout(parent, RequestTimeout)
 	return out, nil
 }

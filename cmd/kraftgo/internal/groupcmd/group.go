@@ -88,7 +88,7 @@ func groupList(c *cli.Context) error {
 	if err := output.CheckFormat(c); err != nil {
 		return err
 	}
-	return connection.WithSession(c, func(s *connection.Session) error {
+	return connection.WithReading(c, func(s *connection.Session) error {
 		groups, err := s.Cluster.Groups(s.Ctx)
 		if err != nil {
 			return err
@@ -99,6 +99,7 @@ func groupList(c *cli.Context) error {
 		if c.Bool("lag") {
 			return printLags(c, s, groups)
 		}
+		s.StopNotice()
 		return output.PrintData(c, groups, func(t *output.Table) {
 			t.AddRow("GROUP", "TYPE", "STATE", "MEMBERS")
 			for _, g := range groups {
@@ -123,7 +124,7 @@ func groupDescribe(c *cli.Context) error {
 	if err := output.CheckFormat(c); err != nil {
 		return err
 	}
-	return connection.WithSession(c, func(s *connection.Session) error {
+	return connection.WithReading(c, func(s *connection.Session) error {
 		describe := s.Cluster.DescribeGroups
 		if all {
 			describe = func(ctx context.Context, _ ...string) ([]operate.GroupDescription, error) {
@@ -147,6 +148,7 @@ func groupDescribe(c *cli.Context) error {
 		if slices.ContainsFunc(out, func(g operate.GroupDescription) bool { return len(g.Offsets) == 0 }) {
 			rights.WarnOfHiddenItems(c, s, "describe topic TOPIC")
 		}
+		s.StopNotice()
 		err = output.PrintData(c, out, func(t *output.Table) {
 			printGroups(t, out, withLag)
 			if all && withLag {

@@ -26,6 +26,7 @@ type groupWithLag struct {
 // printLags prints groups with their lags, those that are furthest behind first.
 func printLags(c *cli.Context, s *connection.Session, groups []operate.Group) error {
 	lags, errs := s.Cluster.Lags(s.Ctx, groups...)
+	s.StopNotice()
 	out := []groupWithLag{}
 	var gaps lagGaps
 	for _, g := range groups {

@@ -31,11 +31,12 @@ func groupExport(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return connection.WithSession(c, func(s *connection.Session) error {
+	return connection.WithReading(c, func(s *connection.Session) error {
 		all, err := s.Cluster.DescribeGroups(s.Ctx, groups...)
 		if err != nil {
 			return err
 		}
+		s.StopNotice()
 		w := csv.NewWriter(c.App.Writer)
 		for _, g := range all {
 			for _, o := range g.Offsets {

@@ -37,6 +37,7 @@ func printTopicSizes(c *cli.Context, s *connection.Session, topics []operate.Top
 		warnOfUnknownDisks(c, partitions)
 		sizes = operate.SumTopicSizes(partitions)
 	}
+	s.StopNotice()
 	out := []sizedTopic{}
 	for _, t := range topics {
 		out = append(out, sizedTopic{t, sizes[t.Topic]})

@@ -147,7 +147,7 @@ func topicList(c *cli.Context) error {
 	if err := output.CheckFormat(c); err != nil {
 		return err
 	}
-	return connection.WithSession(c, func(s *connection.Session) error {
+	return connection.WithReading(c, func(s *connection.Session) error {
 		topics, err := s.Cluster.Topics(s.Ctx)
 		if err != nil {
 			return err
@@ -162,6 +162,7 @@ func topicList(c *cli.Context) error {
 		if c.Bool("details") {
 			return printTopicSizes(c, s, topics)
 		}
+		s.StopNotice()
 		return output.PrintData(c, topics, func(t *output.Table) {
 			t.AddRow("TOPIC", "PARTITIONS", "REPLICAS")
 			for _, topic := range topics {
@@ -179,19 +180,21 @@ func topicDescribe(c *cli.Context) error {
 	if err := output.CheckFormat(c); err != nil {
 		return err
 	}
-	return connection.WithSession(c, func(s *connection.Session) error {
+	return connection.WithReading(c, func(s *connection.Session) error {
 		out, err := s.Cluster.DescribeTopicsAsAllowed(s.Ctx, topics...)
 		if err != nil {
 			return err
 		}
 		warnOfUnknownSettings(c, out)
 		if !c.Bool("details") {
+			s.StopNotice()
 			return output.PrintData(c, out, func(t *output.Table) { printTopics(t, out) })
 		}
 		detailed, err := addDetails(c, s, out)
 		if err != nil {
 			return err
 		}
+		s.StopNotice()
 		return output.PrintData(c, detailed, func(t *output.Table) {
 			for i := range detailed {
 				if i > 0 {
