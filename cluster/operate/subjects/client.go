@@ -34,6 +34,8 @@ type Options struct {
 type Client struct {
 	opts Options
 	http *http.Client
+	// preloaded is set by Preload, and never changes afterwards.
+	preloaded map[versionName]Version
 }
 
 // maxResponseBytes limits a response. The list of a million subjects fits.
@@ -65,7 +67,7 @@ func New(o Options) (*Client, error) {
 	}
 	// A redirect would turn a POST into a GET, or lead a broker to an address that no operator has named.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return &Client{o, &http.Client{Transport: requestlog.Transport(o.Transport), Timeout: cmp.Or(o.Timeout, 30*time.Second), CheckRedirect: stay}}, nil
+	return &Client{opts: o, http: &http.Client{Transport: requestlog.Transport(o.Transport), Timeout: cmp.Or(o.Timeout, 30*time.Second), CheckRedirect: stay}}, nil
 }
 
 // String returns the addresses of the registry, without users and passwords.

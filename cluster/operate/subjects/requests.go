@@ -44,6 +44,9 @@ func (c *Client) Names(ctx context.Context, withDeleted bool) ([]string, error) 
 
 // Version returns a version of a subject, or [Latest]. A version with a number may be deleted softly.
 func (c *Client) Version(ctx context.Context, subject string, number int32) (Version, error) {
+	if v, ok := c.Preloaded(subject, number); ok {
+		return v, nil
+	}
 	return get[Version](ctx, c, versionPath(subject, number)+"?deleted="+strconv.FormatBool(number != Latest))
 }
 
@@ -154,6 +157,13 @@ func (c *Client) OwnMode(ctx context.Context, subject string) (string, error) {
 		return "", nil
 	}
 	return body.Mode, err
+}
+
+// OwnModes returns the modes of the subjects that have their own, and that this login may read. Only kraftgo's
+// registry has this request.
+func (c *Client) OwnModes(ctx context.Context) (map[string]string, error) {
+	settings, err := get[Settings](ctx, c, "/kraftgo/settings")
+	return settings.Modes, err
 }
 
 // SetMode sets the mode of a subject, or of the registry. The mode "" removes that of a subject.

@@ -109,3 +109,25 @@ func testExportedSubjects(t *testing.T, sh *commandtest.Shell) {
 		t.Errorf("the export of the second cluster is\n%s\nwant\n%s", got, exported)
 	}
 }
+
+func TestRequestsDoNotGrowWithSubjects(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	const count = 40
+	file := "subjects:\n- {name: base, schema: '{\"type\": \"integer\"}', type: json}\n"
+	for i := range count {
+		file += fmt.Sprintf(`- {name: s%d, level: none, versions: [{type: json, schema: '{"$ref": "b"}', references: [{name: b, subject: base}]}, {schema: '"long"'}]}`+"\n", i)
+	}
+	written := commandtest.WriteFile(t, file)
+	sh.Must(t, "", "apply", written)
+	exported := trafficOf(t, sh, "export", "--only", "subjects")
+	if exported.requests >= count/2 || strings.Count(exported.output, `"long"`) != count {
+		t.Errorf("the export of %d subjects takes %d requests, want a few, and all versions:\n%s", count, exported.requests, exported.output)
+	}
+	for _, path := range []string{written, commandtest.WriteFile(t, exported.output)} {
+		if plan := trafficOf(t, sh, "apply", path, "--dry-run"); plan.requests >= count/2 {
+			t.Errorf("the comparison of %d subjects takes %d requests, want a few", count, plan.requests)
+		}
+	}
+}

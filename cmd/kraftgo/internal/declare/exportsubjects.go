@@ -36,12 +36,13 @@ func (e *exporter) readSubjects(ctx context.Context) error {
 	if others := global.OtherKeys(); len(others) > 0 {
 		e.addGap("of the configuration of the schema registry, %s is missing; 'kraftgo schema import' copies it", strings.Join(others, ", "))
 	}
+	registry := e.registry.Preload(ctx, all, func(string) bool { return true })
 	var incomplete []string
 	for _, from := range all {
 		if len(from.Live()) == 0 {
 			continue
 		}
-		isComplete, err := e.readSubject(ctx, from)
+		isComplete, err := e.readSubject(ctx, registry, from)
 		if err != nil {
 			return operate.WrapError("read subject "+from.Name, err)
 		}
@@ -58,17 +59,17 @@ func (e *exporter) readSubjects(ctx context.Context) error {
 }
 
 // readSubject exports all versions that are not deleted, since other subjects may refer to any of them.
-func (e *exporter) readSubject(ctx context.Context, from subjects.Subject) (isComplete bool, _ error) {
+func (e *exporter) readSubject(ctx context.Context, registry *subjects.Client, from subjects.Subject) (isComplete bool, _ error) {
 	s := subject{name: from.Name, level: level{name: from.Config.Level()}}
 	isComplete = len(from.Config.OtherKeys()) == 0
 	for _, listed := range from.Live() {
-		stored, err := e.registry.Version(ctx, from.Name, listed.Number)
+		stored, err := registry.Version(ctx, from.Name, listed.Number)
 		if err != nil {
 			return false, fmt.Errorf("version %d: %w", listed.Number, err)
 		}
 		v := version{label: count{n: int(listed.Number)}, schema: stored.Schema}
 		// The registry recognizes an imported text that it cannot parse only in its exact form.
-		if source, err := e.registry.Source(ctx, stored.Schema); err == nil {
+		if source, err := registry.Source(ctx, stored.Schema); err == nil {
 			if _, err := compatibility.Parse(ctx, source); err == nil {
 				v.schema.Text = stored.Indented()
 			}

@@ -19,10 +19,12 @@ import (
 // subjectPlanner is the part of a planner for the schema registry.
 type subjectPlanner struct {
 	*planner
-	plans   map[string]*subjectPlan // of the subjects in the files
-	global  subjects.Config         // as it is now
-	level   string                  // of the registry, once the plan is applied
-	changes []*Change
+	// registry replaces that of the Client. It has read the versions of the subjects in the files.
+	registry *subjects.Client
+	plans    map[string]*subjectPlan // of the subjects in the files
+	global   subjects.Config         // as it is now
+	level    string                  // of the registry, once the plan is applied
+	changes  []*Change
 }
 
 // subjectPlan is what is known about a subject in the files.
@@ -67,6 +69,7 @@ func (p *planner) planSubjects(ctx context.Context) error {
 			s.have = have
 		}
 	}
+	sp.registry = p.registry.Preload(ctx, all, func(name string) bool { return sp.plans[name] != nil })
 	if sp.global, err = p.registry.Config(ctx, ""); err != nil {
 		return operate.WrapError("read the level of the schema registry", err)
 	}
@@ -190,7 +193,7 @@ func (p *subjectPlanner) addChanges(ctx context.Context) error {
 		p.note(p.changes[0].at, "the schema registry differs, and stays as it is: it follows its source until the mirror %s is cut over", mirrors[i].Name)
 		return nil
 	}
-	modes := map[string]string{}
+	modes := p.writableSubjects(ctx)
 	for _, c := range p.changes {
 		name := c.registry.subject
 		if modes[name] == "" {
@@ -209,6 +212,27 @@ func (p *subjectPlanner) addChanges(ctx context.Context) error {
 		p.add(c)
 	}
 	return nil
+}
+
+// writableSubjects returns the mode READWRITE for the changed subjects that are known to have it, without a
+// request for each. After an error it has none, and their own requests report it.
+func (p *subjectPlanner) writableSubjects(ctx context.Context) map[string]string {
+	modes := map[string]string{}
+	global, err := p.registry.Mode(ctx, "")
+	if err != nil || global != "READWRITE" {
+		return modes
+	}
+	own, err := p.registry.OwnModes(ctx)
+	if err != nil {
+		return modes
+	}
+	for _, c := range p.changes {
+		// The list has only subjects that the client may read. The plan of a version has checked that.
+		if name := c.registry.subject; c.step == registerSchemas && own[name] == "" {
+			modes[name] = global
+		}
+	}
+	return modes
 }
 
 // registryChange is the part of a [Change] for the schema registry.

@@ -63,6 +63,9 @@ func (p *subjectPlanner) planVersion(ctx context.Context, s *subjectPlan, want *
 	}
 	// The look-up is also made for a subject that is not listed, since it fails without the right to read it.
 	if !slices.ContainsFunc(v.targets, func(target *placed) bool { return target.isNew }) {
+		if v.number = p.findStored(s, v.request()); v.number > 0 {
+			return v, nil
+		}
 		found, err := p.registry.Lookup(ctx, s.name, v.request(), false)
 		if err == nil {
 			v.number = found.Number
@@ -85,6 +88,25 @@ func (p *subjectPlanner) planVersion(ctx context.Context, s *subjectPlan, want *
 		}
 	}
 	return v, p.addVersion(ctx, s, want, v)
+}
+
+// findStored returns the number of the newest version that has a schema's text, apart from its layout. It
+// returns 0 if only the registry can tell, which also knows other spellings, metadata and normal forms.
+func (p *subjectPlanner) findStored(s *subjectPlan, want subjects.Schema) (number int32) {
+	if len(p.global.OtherKeys())+len(s.have.Config.OtherKeys()) > 0 {
+		return 0
+	}
+	text := want.Indented()
+	for _, live := range s.have.Live() {
+		stored, ok := p.registry.Preloaded(s.name, live.Number)
+		if !ok || len(stored.Metadata)+len(stored.RuleSet) > 0 {
+			return 0
+		}
+		if stored.Format() == want.Format() && slices.Equal(stored.References, want.References) && stored.Indented() == text {
+			number = live.Number
+		}
+	}
+	return number
 }
 
 // setting returns a value of the configuration that is in force for a subject.
