@@ -1,6 +1,8 @@
 package output
 
 import (
+	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -70,11 +72,16 @@ func PrintWarnings(c *cli.Context, warnings []string) {
 
 // Table prints rows of aligned cells. It prints an empty cell as "-", so that scripts can split
 // lines at blanks. It escapes cells that have control characters.
-type Table struct{ w *tabwriter.Writer }
+type Table struct {
+	w *tabwriter.Writer
+	// buffer is behind w, which writes each cell and each padding by itself.
+	buffer *bufio.Writer
+}
 
 // NewTable returns a table on standard output. The caller must flush it.
 func NewTable(c *cli.Context) *Table {
-	return &Table{tabwriter.NewWriter(c.App.Writer, 0, 8, 2, ' ', 0)}
+	buffer := bufio.NewWriterSize(c.App.Writer, 64<<10)
+	return &Table{tabwriter.NewWriter(buffer, 0, 8, 2, ' ', 0), buffer}
 }
 
 // AddRow prints a row with the given cells.
@@ -119,7 +126,7 @@ func SumText(sum int64, isPartial bool) string {
 func (t *Table) StartTable() { fmt.Fprintln(t.w) }
 
 // Flush aligns the rows, and writes them.
-func (t *Table) Flush() error { return t.w.Flush() }
+func (t *Table) Flush() error { return cmp.Or(t.w.Flush(), t.buffer.Flush()) }
 
 // Quote returns bytes as a quoted text, as hexadecimal digits if they are not UTF-8, or as null.
 func Quote(b []byte) string {
