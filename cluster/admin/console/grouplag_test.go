@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
+	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
 // meter counts the responses that the Kafka clients of a console get.
@@ -112,5 +113,21 @@ func TestATopicPageCostsTheSameBesideMoreTopicsAndGroups(t *testing.T) {
 	const spareBytes = 2000 // for metadata that a slower run has to request again
 	if beside := pageBytes(); beside > alone+spareBytes {
 		t.Errorf("the page takes %d bytes alone, and %d beside other topics and groups; want about the same", alone, beside)
+	}
+}
+
+func TestTheListOfSubjectsNeedsNoRequestForEachRow(t *testing.T) {
+	t.Parallel()
+	w, _ := startSingleNode(t)
+	registry := subjects.Through(w.kafka).Client()
+	const rows = 30
+	for i := range rows {
+		_, err := registry.Register(w.ctx, fmt.Sprintf("s%02d", i), subjects.Schema{Text: `"long"`}, false)
+		w.check(err)
+	}
+	u, m := w.meteredUser()
+	u.wantText(u.do("/schemas", nil), http.StatusOK, "s00 Avro 1 1 1 BACKWARD", "s29 Avro 1 1 1 BACKWARD")
+	if responses := m.responses.Load(); responses >= rows/2 {
+		t.Errorf("a list of %d subjects takes %d requests, want a few", rows, responses)
 	}
 }

@@ -193,7 +193,11 @@ func (c *Client) Subjects(ctx context.Context, prefix string) ([]Subject, error)
 // SubjectsNamed is Subjects for some names, in their order. A subject has no versions if it does not
 // exist, or if kraftgo's registry hides it from this login.
 func (c *Client) SubjectsNamed(ctx context.Context, names ...string) ([]Subject, error) {
+	neighbors := c.readNeighbors(ctx, names)
 	return inParallel(ctx, names, func(ctx context.Context, name string) (Subject, error) {
+		if s, ok := neighbors[name]; ok {
+			return s, nil
+		}
 		// A name sorts before all others that begin with it.
 		page, err := get[Page](ctx, c, "/kraftgo/subjects?"+url.Values{"subjectPrefix": {name}, "limit": {"1"}}.Encode())
 		switch {
@@ -204,6 +208,22 @@ func (c *Client) SubjectsNamed(ctx context.Context, names ...string) ([]Subject,
 		}
 		return Subject{Name: name}, err
 	})
+}
+
+// readNeighbors returns, by name, a page of kraftgo's registry that begins after the first of some names. The rows
+// of a list are usually all in it. It returns nothing after an error, or if there are only a few names.
+func (c *Client) readNeighbors(ctx context.Context, names []string) map[string]Subject {
+	if len(names) <= parallelRequests {
+		return nil
+	}
+	// Subjects that are deleted softly may lie between the names.
+	query := url.Values{"after": {slices.Min(names)}, "limit": {strconv.Itoa(2 * len(names))}}
+	page, _ := get[Page](ctx, c, "/kraftgo/subjects?"+query.Encode())
+	out := map[string]Subject{}
+	for _, s := range page.Subjects {
+		out[s.Name] = s
+	}
+	return out
 }
 
 // subjectWithNewest is subject with the type and the id of the newest version.
