@@ -310,6 +310,11 @@ bench-sparse *ARGS: build
 bench-growth *ARGS: build
     go run ./cmd/bench growth -kraftgo bin/kraftgo {{ARGS}}
 
+# requests and times of each reading command and console page, with 500 and 5,000 topics and groups, near and 30 ms away
+[group('benchmarks')]
+bench-reading *ARGS: build
+    go run ./cmd/bench reading -kraftgo bin/kraftgo {{ARGS}}
+
 # share groups: rate and CPU, the pause after a broker's death, ten times the groups and records in flight (needs Java and Maven)
 [group('benchmarks')]
 bench-shares *ARGS: build

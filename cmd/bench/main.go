@@ -30,6 +30,7 @@
 //	bench scale [-nodes N]       a large cluster of real nodes: its start, idle CPU and memory, and failovers
 //	bench sparse                 CPU and latency of a light load of Java clients, beside thousands of idle partitions
 //	bench growth                 how long one node takes with more and more topics, offsets, groups and members
+//	bench reading                requests and times of each reading command and console page, with thousands of topics and groups, near and from afar
 //	bench shares                 share groups: rate and CPU, the pause after a broker's death, and what groups and records in flight cost
 //	bench workers                how much faster than one consumer the members of a queue are, with Java, librdkafka and franz-go
 //	bench records                the CPU time of consume and produce, with searches, schemas, JSON and CSV, beside kcat
@@ -67,13 +68,13 @@ func main() {
 	commands := map[string]func([]string) error{
 		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "scale": scaleCommand, "growth": growthCommand,
 		"shares": sharesCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand,
-		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "sick": sickCommand, "flood": floodCommand,
+		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "reading": readingCommand, "sick": sickCommand, "flood": floodCommand,
 		"libraries": librariesCommand, "franz-go-pauses": franzCommand, "headline": headlineCommand, "perf-test": perfTestCommand, "transact": transactCommand, "clouddisk": cloudDiskCommand,
 		"zones": zonesCommand, "sparse": sparseCommand, "franz-go-paced": franzPacedCommand, "workers": workersCommand, "franz-go-workers": franzWorkersCommand,
 		"records": recordsCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|zones|sick|flood|footprint|idle|scale|sparse|growth|shares|workers|records|backup|tiering|schemas [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|zones|sick|flood|footprint|idle|scale|sparse|growth|reading|shares|workers|records|backup|tiering|schemas [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {
