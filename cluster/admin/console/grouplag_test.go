@@ -1,8 +1,10 @@
 package console_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
@@ -130,4 +133,29 @@ func TestTheListOfSubjectsNeedsNoRequestForEachRow(t *testing.T) {
 	if responses := m.responses.Load(); responses >= rows/2 {
 		t.Errorf("a list of %d subjects takes %d requests, want a few", rows, responses)
 	}
+}
+
+func TestAPartitionWithoutLeaderLeavesTheLagALowerBound(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 3, false, map[string]string{"offsets.topic.replication.factor": "3"})
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "pay", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{
+		{Partition: 0, Replicas: []int32{w.nodes[0].Broker()}}, {Partition: 1, Replicas: []int32{w.nodes[2].Broker()}},
+	}}}
+	_, err := create.RequestWith(w.ctx, w.kafka)
+	w.check(err)
+	w.awaitMetadata()
+	w.produce(&kgo.Record{Topic: "pay", Timestamp: time.Now().Add(-120 * time.Hour)}, &kgo.Record{Topic: "pay", Partition: 1})
+	w.commit("g", "pay", 0)
+	w.eventually("three nodes vote", func() error {
+		q, err := w.cluster.Quorum(w.ctx)
+		if err == nil && slices.ContainsFunc(q.Replicas, func(r operate.QuorumReplica) bool { return r.Role == operate.RoleObserver }) {
+			err = errors.New("a node is still an observer")
+		}
+		return err
+	})
+	w.nodes[2].Stop()
+	u := w.newUser(w.url)
+	u.want("/groups", "g classic Empty pay 0 at least 1 at least 5 d")
+	u.want("/group?name=g", "first visit at least 1", "unread record at least 5 d", "The lag is incomplete: look up the end of pay-1")
 }
