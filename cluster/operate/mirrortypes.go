@@ -1,6 +1,9 @@
 package operate
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // MirrorOptions says what a mirror copies, and from where.
 type MirrorOptions struct {
@@ -157,6 +160,15 @@ type MirrorSwitch struct {
 	// NotCarried and MissingUsers are those of [Mirror].
 	NotCarried   []MirrorOmitted `json:"notCarried"`
 	MissingUsers []string        `json:"missingUsers"`
+}
+
+// TopicNames returns the names of the Topics, sorted.
+func (s MirrorSwitch) TopicNames() (names []string) {
+	for _, t := range s.Topics {
+		names = append(names, t.Topic)
+	}
+	slices.Sort(names)
+	return names
 }
 
 // MirrorComparison is the result of comparing a topic with its source.

@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // TransactionState is the state of a transactional id at its coordinator.
@@ -320,42 +318,6 @@ func (c *Client) WaitForCommit(ctx context.Context, id string) error {
 		}
 		if !backoff.Sleep(ctx, pause) {
 			return ctx.Err()
-		}
-	}
-}
-
-// AbortTransaction aborts the open transaction of a transactional id, and fences its producer: the
-// producer's next request fails, and the application must start again. AbortTransaction returns
-// when the transaction has ended in all its partitions. It is an error if no transaction is open,
-// or if the open one is being committed: that cannot be undone.
-func (c *Client) AbortTransaction(ctx context.Context, id string) error {
-	described, err := c.DescribeTransactions(ctx, id)
-	if err != nil {
-		return err
-	}
-	doing := "abort the transaction of " + id
-	switch d := described[0]; {
-	case !d.State.IsOpen():
-		return refuse("%s: none is open (state %s)", doing, d.State)
-	case d.State == TransactionPrepareCommit:
-		return refuse("%s: it is being committed, which cannot be undone. 'kraftgo txn describe %s' shows in which partitions the transaction has not ended yet", doing, escape.Argument(id))
-	}
-	// A new producer with the same id makes the coordinator abort the transaction of the old one.
-	// Until that is done, the coordinator answers that a transaction is open.
-	request := kmsg.NewPtrInitProducerIDRequest()
-	request.TransactionalID = &id
-	request.TransactionTimeoutMillis = cmp.Or(described[0].TimeoutMillis, int32(RequestTimeout.Milliseconds()))
-	request.ProducerID, request.ProducerEpoch = -1, -1
-	for {
-		response, err := request.RequestWith(ctx, c.kafka)
-		if err == nil {
-			err = kerr.ErrorForCode(response.ErrorCode)
-		}
-		if !errors.Is(err, kerr.ConcurrentTransactions) {
-			return WrapError(doing, err)
-		}
-		if !backoff.Sleep(ctx, retryPause) {
-			return refuse("%s: the abort has begun, and is not complete yet. 'kraftgo txn describe %s' shows in which partitions the transaction has not ended yet", doing, escape.Argument(id))
 		}
 	}
 }

@@ -177,29 +177,22 @@ func planRestore(ctx context.Context, v *visit, form url.Values) (*change, error
 			_, err := v.cluster.RestoreTopic(ctx, topic, o)
 			return err
 		},
+		basis: o.As, // the reviewed time is applied, also if it was given as a time ago
 	}, v.checkFreeName(ctx, o.As)
 }
 
 func planCancelRestore(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	topic, id := v.param("topic"), v.param("id")
 	// The cluster cancels by name, and a later restore may have the same name.
-	checkRunning := func(ctx context.Context) error {
-		r, err := v.cluster.TopicRestore(ctx, id)
-		if err == nil && (r.ID != id || r.Topic != topic || r.State != backupstatus.Running) {
-			err = errors.New("this restore is not running; the Backup page shows how it has ended")
-		}
-		return err
+	r, err := v.cluster.TopicRestore(ctx, id)
+	if err == nil && (r.ID != id || r.Topic != topic || r.State != backupstatus.Running) {
+		err = errors.New("this restore is not running; the Backup page shows how it has ended")
 	}
 	return &change{
 		summary: "The restore will end without a topic, and the brokers delete what they have copied. The backup stays as it is, so you can begin again.",
 		button:  "Cancel the restore", Done: "The restore of topic " + topic + " was cancelled.", next: backupURL, Command: v.command("topic restore", []string{topic}, "--cancel"),
-		apply: func(ctx context.Context) error {
-			if err := checkRunning(ctx); err != nil {
-				return err
-			}
-			return v.cluster.CancelTopicRestore(ctx, topic)
-		},
-	}, checkRunning(ctx)
+		apply: func(ctx context.Context) error { return v.cluster.CancelTopicRestore(ctx, topic) },
+	}, err
 }
 
 // protection says whether the backup has a topic.

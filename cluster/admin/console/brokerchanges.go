@@ -31,17 +31,16 @@ func (v *visit) movesChange(plan operate.Plan, command string) *change {
 		summary: fmt.Sprintf("The replicas of %s will change, with %s to copy. All reassignments start at once; the command can do a few at a time, with --watch.", counted(len(plan.Moves), "partition"), operate.FormatBytes(plan.Bytes())),
 		notes:   plan.Problems, preview: t, button: "Start reassignments", Done: "The reassignments have started.", next: "/brokers", Command: command,
 		apply: func(ctx context.Context) error {
-			now, err := v.cluster.PartitionStates(ctx)
-			if err != nil {
-				return err
-			}
-			for _, m := range plan.Moves {
-				at := operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}
-				if r, isMoving := now.Reassignments[at]; !slices.Equal(now.Partitions[at].Replicas, m.From) && !(isMoving && slices.Equal(r.Target(), m.From)) {
-					return fmt.Errorf("the replicas of %s have changed since the review, so nothing was moved; begin again", at)
-				}
-			}
 			return v.cluster.MoveReplicas(ctx, plan.Assignments(), operate.MoveOptions{IsPlanned: true}, nil)
+		},
+		// Sizes and rates decide which moves are planned, and traffic changes them.
+		stillHolds: func(ctx context.Context) (bool, error) {
+			now, err := v.cluster.PartitionStates(ctx)
+			return err == nil && !slices.ContainsFunc(plan.Moves, func(m operate.Move) bool {
+				at := operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}
+				r, isMoving := now.Reassignments[at]
+				return !slices.Equal(now.Partitions[at].Replicas, m.From) && !(isMoving && slices.Equal(r.Target(), m.From))
+			}), err
 		},
 	}
 }
@@ -83,6 +82,7 @@ func planDrain(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	c.summary = "The broker will be cordoned, and gets no new replicas until it is uncordoned. " + c.summary + " The drain plans again, and so includes replicas that are added meanwhile."
 	c.button, c.confirm, c.next, c.Command = "Drain", itoa(id), "/brokers", v.command("node drain", []string{itoa(id)})
 	c.Done = fmt.Sprintf("Broker %d is cordoned, and its replicas are moving.", id)
+	c.stillHolds, c.basis = nil, c.notes
 	c.apply = func(ctx context.Context) error { return v.cluster.Drain(ctx, id, operate.MoveOptions{}, nil) }
 	return c, err
 }
@@ -126,16 +126,32 @@ func planCancelMoves(ctx context.Context, v *visit, _ url.Values) (*change, erro
 		return &change{summary: "No partition is being reassigned."}, err
 	}
 	t, partitions := newTable("", "Topic", "#Partition", "Adding", "#Copied"), kadm.TopicsSet{}
+	changesOf := func(m operate.MoveStatus) string { return fmt.Sprint(m.Adding, m.Removing) }
+	reviewed := map[operate.TopicPartition]string{}
 	for _, m := range moves {
 		t.add(text(m.Topic), plainNumber(m.Partition), text(operate.FormatIDs(m.Adding)), size(m.Copied))
 		partitions.Add(m.Topic, m.Partition)
+		reviewed[operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}] = changesOf(m)
 	}
-	return &change{
-		summary: "These partitions will keep the replicas that they had.", preview: t, button: "Cancel reassignments", Done: "The reassignments were cancelled.", next: "/brokers",
-		Command: v.command("reassign cancel", nil, "--all"),
-		apply: func(ctx context.Context) error {
-			_, err := v.cluster.CancelMoves(ctx, partitions)
-			return err
-		},
-	}, err
+	c := &change{
+		summary: "These partitions will keep the replicas that they had, unless their reassignments are complete by then.", preview: t,
+		button: "Cancel reassignments", next: "/brokers", Command: v.command("reassign cancel", nil, "--all"),
+	}
+	// Some moves of a large reassignment end during every review, which must not keep the user from cancelling the rest.
+	c.stillHolds = func(ctx context.Context) (bool, error) {
+		now, err := v.cluster.MovesUnderWay(ctx)
+		return len(now) > 0 && !slices.ContainsFunc(now, func(m operate.MoveStatus) bool {
+			before, ok := reviewed[operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}]
+			return ok && before != changesOf(m)
+		}), err
+	}
+	c.apply = func(ctx context.Context) error {
+		n, err := v.cluster.CancelMoves(ctx, partitions)
+		c.Done = "Cancelled " + counted(n, "reassignment") + "."
+		if ended := len(moves) - n; ended > 0 {
+			c.Done += " " + counted(ended, "other") + " had ended since the review."
+		}
+		return err
+	}
+	return c, err
 }

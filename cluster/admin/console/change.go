@@ -1,11 +1,9 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -86,6 +84,7 @@ type change struct {
 	DoneLink link   // what the next page offers besides; may be empty
 	summary  string
 	preview  *table
+	rows     int // of the whole preview, of which a review shows only the first
 	code     []codeView
 	notes    []string
 	button   string
@@ -93,8 +92,13 @@ type change struct {
 	next     string                      // the URL of the next page
 	apply    func(context.Context) error // nil: there is nothing to do. It may set Done, DoneLink and next
 
-	topics   []string // that the plan is for, besides the one in the URL
-	topicIDs map[string]kadm.TopicID
+	// The confirmation plans again, and applies the reviewed plan only if both have the same basis: see recheck.go.
+	basis any // what decides the effect, if the review also has figures that traffic changes; nil: all of the review
+	// stillHolds replaces that comparison for a plan that cannot be made twice with the same result. It may be nil.
+	stillHolds func(context.Context) (bool, error)
+	topics     []string // that the plan is for, besides the one in the URL
+	topicIDs   map[string]kadm.TopicID
+	notice     string // why this review replaces one that was confirmed; "": it does not
 
 	// For the form that is shown again after an error.
 	url     *url.URL
@@ -154,6 +158,14 @@ func (v *visit) showChange(status int, kind string, load func(context.Context) (
 	v.showWithStatus(status, &page{Section: k.section, Title: strings.TrimSpace(k.title + " " + v.param(k.subject)), Parts: []*part{{ID: "change", IsStatic: true, load: load}}})
 }
 
+// refusalWithPreview is an error of a plan whose table is worth seeing although the change cannot be made now.
+type refusalWithPreview struct {
+	error
+	preview *table // may be nil
+}
+
+func (r refusalWithPreview) Unwrap() error { return r.error }
+
 // showForm shows the form of a change. After an error, it has the values that were typed.
 func (v *visit) showForm(kind string, typed url.Values, problem error) {
 	k, status := changeKinds[kind], http.StatusOK
@@ -174,7 +186,11 @@ func (v *visit) showForm(kind string, typed url.Values, problem error) {
 				fields[i].Value = typed.Get(fields[i].Name)
 			}
 		}
-		return &content{Form: f}, v.withGrants(k.grant, typed, err)
+		body := &content{Form: f}
+		if r, ok := errors.AsType[refusalWithPreview](problem); ok && r.preview != nil {
+			body.Table = &table{Columns: r.preview.Columns, Rows: r.preview.Rows, isFixed: true}
+		}
+		return body, v.withGrants(k.grant, typed, err)
 	})
 }
 
@@ -219,37 +235,60 @@ func reviewChange(v *visit) {
 	if !ok {
 		return
 	}
-	ctx, cancel := context.WithTimeout(v.r.Context(), operate.RequestTimeout)
-	defer cancel()
-	c, err := changeKinds[kind].plan(ctx, v, v.r.PostForm)
-	if err == nil && c.apply != nil {
-		// The topics of the page Backup are deleted, or do not exist yet.
-		if k := changeKinds[kind]; k.subject == "topic" && k.section != "Backup" {
-			c.topics = append(c.topics, v.param("topic"))
-		}
-		c.topicIDs, err = v.topicIDs(ctx, c.topics)
-	}
+	c, err := v.makePlan(v.r.Context(), kind, v.r.PostForm)
 	if err != nil {
 		v.showForm(kind, v.r.PostForm, err)
 		return
 	}
-	c.url, c.kind, c.form = v.r.URL, kind, v.r.PostForm
-	bytes := 3 * int(max(v.r.ContentLength, maxFormBytes/8)) // the form, what was parsed from it, and the command
+	if id := v.keepPlan(c); v.r.Method == http.MethodPost { // a browser cannot go back to the response of a form
+		redirect(v.w, v.r, withParams("/review", "plan", id))
+	} else {
+		v.showReview(c, id, "")
+	}
+}
+
+// makePlan plans the change in the visit's URL, for its review and again for its confirmation.
+func (v *visit) makePlan(ctx context.Context, kind string, form url.Values) (*change, error) {
+	ctx, cancel := context.WithTimeout(ctx, operate.RequestTimeout)
+	defer cancel()
+	k := changeKinds[kind]
+	c, err := k.plan(ctx, v, form)
+	if err != nil {
+		return nil, err
+	}
+	c.url, c.kind, c.form = v.r.URL, kind, form
+	if c.basis == nil {
+		c.basis = c.digest()
+	}
 	if c.preview != nil {
-		bytes += 200 * len(c.preview.Rows)
+		c.rows = len(c.preview.Rows)
 		c.preview.isFixed = true
 		c.preview.arrange(ctx, nil)
 	}
+	if c.apply == nil {
+		return c, nil
+	}
+	if err := v.checkGrants(ctx, k.grant, form); err != nil {
+		return nil, err
+	}
+	// The topics of the page Backup are deleted, or do not exist yet.
+	if k.subject == "topic" && k.section != "Backup" {
+		c.topics = append(c.topics, v.param("topic"))
+	}
+	c.topicIDs, err = v.topicIDs(ctx, c.topics)
+	return c, err
+}
+
+// keepPlan adds a plan to the session, and returns its id.
+func (s *session) keepPlan(c *change) string {
+	bytes := 3 * max(len(c.form.Encode()), maxFormBytes/8) // the form, what was parsed from it, and the command
+	bytes += 200 * c.rows
 	for _, view := range c.code {
 		for _, run := range view.Runs {
 			bytes += 32 + len(run.Text)
 		}
 	}
-	if id := v.plans.add(c, bytes); v.r.Method == http.MethodPost { // a browser cannot go back to the response of a form
-		redirect(v.w, v.r, withParams("/review", "plan", id))
-	} else {
-		v.showReview(c, id, "")
-	}
+	return s.plans.add(c, bytes)
 }
 
 // findPlan returns a plan, and makes its URL that of the visit. If it returns nil, it has answered the request.
@@ -277,7 +316,7 @@ func reviewPage(v *visit) {
 }
 
 func (v *visit) showReview(c *change, id, problem string) {
-	body := &content{Text: c.summary, Notes: c.notes, Code: c.code}
+	body := &content{Error: c.notice, Text: c.summary, Notes: c.notes, Code: c.code}
 	if c.apply != nil {
 		body.Command, body.Form = c.Command, &form{
 			Action: "/apply", Button: c.button, Cancel: v.backURL(changeKinds[c.kind]), Error: problem, IsDangerous: c.confirm != "",
@@ -293,7 +332,11 @@ func (v *visit) showReview(c *change, id, problem string) {
 	if c.confirm != "" && c.apply != nil {
 		body.Form.Fields = append(body.Form.Fields, field{Name: "confirm", Label: "To confirm, type " + escape.Line(c.confirm), Complete: "off"})
 	}
-	v.showChange(http.StatusOK, c.kind, fixed(body))
+	status := http.StatusOK
+	if c.notice != "" {
+		status = http.StatusConflict
+	}
+	v.showChange(status, c.kind, fixed(body))
 }
 
 func applyChange(v *visit) {
@@ -309,13 +352,14 @@ func applyChange(v *visit) {
 	if c == nil {
 		return
 	}
+	newer, err := v.recheck(v.r.Context(), c)
+	if newer != nil {
+		redirect(v.w, v.r, withParams("/review", "plan", v.keepPlan(newer)))
+		return
+	}
 	// A change of several requests must not stop halfway because the browser has left.
 	ctx, cancel := context.WithTimeout(requestlog.NewContext(v.ctx, requestlog.Of(v.r.Context())), operate.RequestTimeout)
 	defer cancel()
-	ids, err := v.topicIDs(ctx, c.topics)
-	if err == nil && !maps.Equal(ids, c.topicIDs) {
-		err = errors.New("a topic was deleted and created again since the review, so nothing was changed")
-	}
 	if err == nil {
 		err = c.apply(ctx)
 	}
@@ -328,17 +372,4 @@ func applyChange(v *visit) {
 	backoff.Sleep(ctx, 200*time.Millisecond)
 	next, _ := url.Parse(c.next) // the console has made it
 	redirect(v.w, v.r, changeParams(next, "done", v.results.add(&change{Command: c.Command, Done: c.Done, DoneLink: c.DoneLink}, len(c.Command))))
-}
-
-// topicIDs returns the ids by which a plan notices that its topics are other ones with the same names.
-func (s *session) topicIDs(ctx context.Context, names []string) (map[string]kadm.TopicID, error) {
-	if len(names) == 0 {
-		return nil, nil
-	}
-	m, err := s.metadata(ctx, slices.Compact(slices.Sorted(slices.Values(names)))...)
-	ids := map[string]kadm.TopicID{}
-	for name, t := range m.Topics {
-		ids[name], err = t.ID, cmp.Or(err, operate.WrapError("look up topic "+name, t.Err))
-	}
-	return ids, err
 }

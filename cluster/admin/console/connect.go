@@ -149,10 +149,7 @@ func planConnector(action string, describe func(connect.Connector, *connect.Clie
 		c := describe(found, v.console.opts.Connect)
 		apply := c.apply
 		c.next, c.apply = connectorURL(found.Name), func(ctx context.Context) error {
-			err := v.needOnCluster(ctx, kmsg.ACLOperationAlter)
-			if err == nil {
-				err = apply(ctx)
-			}
+			err := apply(ctx)
 			v.auditConnector(action, found.Name, err)
 			return err
 		}

@@ -236,6 +236,7 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 		return nil, err
 	}
 	c := &change{button: "Send again", next: deadLettersURL(group), Command: v.command("group resend", []string{group}, append(flags, "--yes")...)}
+	c.basis = letters.Topic // the reviewed letters are sent, and none that have come since
 	result, err := v.previewResend(ctx, c, letters, resend)
 	if err != nil {
 		return nil, err

@@ -17,7 +17,8 @@
 // requests the page again every few seconds. Links and forms work without it.
 //
 // A change has two steps. The first checks the form and makes a plan, which the session keeps, and shows it
-// with the command that does the same. The second carries out exactly that plan, once.
+// with the command that does the same. The second carries out exactly that plan, once, unless what decides its
+// effect has changed since: see recheck.go.
 //
 // Records are read in steps of about a second. Each step ends with a cursor, which has an offset for each
 // partition. A search or a live tail is a series of such requests, so none outlives its page or its login.

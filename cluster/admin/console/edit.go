@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/formats"
+	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -146,10 +147,13 @@ func planProduce(ctx context.Context, v *visit, form url.Values) (*change, error
 	c.notes = append(c.notes, hashNotes...)
 	d.key.describe(c, v.asWritten(ctx, &d.key, key, r), &c.preview.Rows[0][0])
 	d.value.describe(c, v.asWritten(ctx, &d.value, value, r), &c.preview.Rows[0][1])
+	var outcome scan.Outcome
 	if d.original != nil {
-		c.notes = append(outcomeNotes(d.original.outcome), c.notes...)
+		outcome = d.original.outcome
+		c.notes = append(outcomeNotes(outcome), c.notes...)
 		c.summary += " The original stays at offset " + itoa(d.original.Offset) + "."
 	}
+	c.basis = writeBasis(c, r, partitioner, outcome)
 	c.apply = func(ctx context.Context) error { return v.write(ctx, c, r, partitioner) }
 	return c, nil
 }

@@ -84,9 +84,13 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 		c.summary = "The group's start offsets will be replaced. All records from there on are redelivered, even accepted or dead-lettered ones. " +
 			"Dead letters that are not written yet are discarded."
 	}
+	// The reviewed offsets are applied, wherever the end or a time ago is by then.
+	committed := map[operate.TopicPartition]*int64{}
 	for _, offset := range changes {
 		c.topics = append(c.topics, offset.Topic)
+		committed[operate.TopicPartition{Topic: offset.Topic, Partition: offset.Partition}] = offset.Committed
 	}
+	c.basis = committed
 	if !strings.EqualFold(g.State, "empty") && g.State != "" {
 		c.notes = []string{"The group has members. Stop them first, or the reset is refused."}
 	}
@@ -124,8 +128,10 @@ func planDeleteOffsets(ctx context.Context, v *visit, form url.Values) (*change,
 		head, setting, obstacle = "#Start", "its share.auto.offset.reset", "Stop them first, or the change is refused."
 	}
 	t := newTable("", "Topic", "#Partition", head, "#Lag")
+	committed := map[int32]int64{}
 	for _, p := range d.Offsets {
 		if p.Topic == topic {
+			committed[p.Partition] = *p.Committed
 			t.add(text(p.Topic), plainNumber(p.Partition), plainNumber(*p.Committed), optional(p.Lag, count))
 		}
 	}
@@ -137,6 +143,7 @@ func planDeleteOffsets(ctx context.Context, v *visit, form url.Values) (*change,
 		preview: t, button: "Delete offsets", confirm: group, topics: []string{topic}, Done: "The offsets in topic " + topic + " were deleted.",
 		next: groupCell(group).URL, Command: v.command("group delete", []string{group}, flag("topic", topic)),
 		apply: func(ctx context.Context) error { return v.cluster.DeleteOffsets(ctx, group, topic) },
+		basis: committed,
 	}
 	if len(t.Rows) == len(d.Offsets) && len(d.Members) == 0 { // a coordinator may delete a group that has nothing left
 		c.next = "/groups"
@@ -158,13 +165,16 @@ func planKick(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 		return &change{summary: "The group has no members."}, err
 	}
 	t := newTable("", "Client", "Host", "Member", "Assignment")
+	ids := map[string]bool{}
 	for _, m := range members {
+		ids[m.Member] = true
 		t.add(text(m.Client), text(strings.TrimPrefix(m.Host, "/")), cell{Text: m.Member, Tone: "mono"}, text(formatAssignment(m.Assignment)))
 	}
 	return &change{
 		summary: "These members will be removed, and others get their partitions. A member that is alive joins again.", preview: t, button: "Kick", confirm: group,
 		Done: "Removed " + counted(len(members), "member") + ".", next: groupCell(group).URL, Command: v.command("group kick", append([]string{group}, names...), flags...),
 		apply: func(ctx context.Context) error { return v.cluster.Kick(ctx, group, members) },
+		basis: ids,
 	}, err
 }
 

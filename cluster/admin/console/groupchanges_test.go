@@ -31,19 +31,17 @@ func TestASkipIsAppliedOnlyToTheReviewedRecord(t *testing.T) {
 
 	first, second := review("key"+hostile, "poison"+hostile, "from 1 to 2", "pay:0 --offset 1 --yes"), review("pay:0@1")
 	u.wantText(u.do("/apply", applyForm(first, hostileGroup)), http.StatusOK, "pay:0@1 was skipped")
-	u.wantText(u.do("/apply", applyForm(second, hostileGroup)), http.StatusUnprocessableEntity, "already past offset 1")
+	u.wantText(u.do("/apply", applyForm(second, hostileGroup)), http.StatusConflict, newReview, "pay:0@2")
 	w.wantCommitted(hostileGroup, "pay", 2)
 
 	skip.form.Set("offset", "3")
 	stale := review("also drops 1 record before offset 3", "--max-records 2")
 	w.commit(hostileGroup, "pay", 0)
-	u.wantText(u.do("/apply", applyForm(stale, hostileGroup)), http.StatusUnprocessableEntity, "moved back")
+	u.wantText(u.do("/apply", applyForm(stale, hostileGroup)), http.StatusConflict, newReview, "from 0 to 4")
 
 	w.addUser("viewer", "describe topic pay", "read group *")
 	viewer := w.logIn("viewer", userPassword)
-	blind := viewer.wantText(viewer.review(link, skip), http.StatusOK, "may not read topic pay", "up to 3 records")
-	viewer.lack(blind, "poison")
-	viewer.wantText(viewer.do("/apply", applyForm(blind, hostileGroup)), http.StatusUnprocessableEntity, "read topic pay")
+	viewer.lack(viewer.wantText(viewer.review(link, skip), http.StatusUnprocessableEntity, "read topic pay"), "poison")
 
 	w.join(hostileGroup, "pay")
 	u.wantText(u.do("/apply", applyForm(review("the group has 1 member"), hostileGroup)), http.StatusUnprocessableEntity, "group kick")

@@ -62,6 +62,7 @@ func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	}
 	if q := plan.Queue; q != nil {
 		c.summary = "The group will give up record " + record.String() + ", as if a member had rejected it. It stays in the topic."
+		c.basis = record // its attempts go on
 		c.notes = append(c.notes, "After "+counted(q.Deliveries, "attempt")+": "+q.State()+".")
 		if q.IsRetry {
 			c.summary, c.Done = "The retry delay of record "+record.String()+" will end.", "Record "+record.String()+" is due."

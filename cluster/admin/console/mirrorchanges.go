@@ -91,8 +91,11 @@ func planCutOver(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	c.confirm = v.param("mirror")
 	m, err := v.cluster.Mirror(ctx, v.param("mirror"))
 	c.preview = newTable("", "Topic", "#Partitions", "#Records behind")
+	names := map[string]bool{}
+	c.basis = names // their lag falls meanwhile
 	for _, t := range m.TopicStates {
 		if !t.State.IsWritable() && (len(c.topics) == 0 || slices.Contains(c.topics, t.Topic)) {
+			names[t.Topic] = true
 			c.preview.add(text(t.Topic), count(t.Partitions), count(t.RecordsBehind))
 		}
 	}
@@ -117,6 +120,7 @@ func planFailOver(ctx context.Context, v *visit, _ url.Values) (*change, error) 
 			c.preview.add(text(t.Topic), plainNumber(int32(partition)), plainNumber(end), text(strings.Join(open[int32(partition)], ", ")))
 		}
 	}
+	c.basis = preview.TopicNames() // their ends move on if the source is not gone
 	c.button, c.confirm = "Fail over", v.param("mirror")
 	c.summary = "For a source that is gone. These partitions will be writable with what they have, and the rest is never copied."
 	if aborted > 0 {

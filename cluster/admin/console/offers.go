@@ -69,7 +69,19 @@ func (s *session) askRights(ctx context.Context, key rightsKey) (granted int32, 
 	return a.ClusterAuthorizedOperations, kerr.ErrorForCode(a.ErrorCode)
 }
 
-// rightsOn returns a recent answer of askRights. It does not keep a page waiting for a slow broker.
+// grantedOn is askRights with a negative result if the rights are not known.
+func (s *session) grantedOn(ctx context.Context, key rightsKey) int32 {
+	granted, err := s.askRights(ctx, key)
+	switch {
+	case lacksRight(err):
+		return 0
+	case err != nil:
+		return -1
+	}
+	return granted
+}
+
+// rightsOn returns a recent answer of grantedOn. It does not keep a page waiting for a slow broker.
 func (s *session) rightsOn(key rightsKey) int32 {
 	known := &s.rights
 	known.mu.Lock()
@@ -89,11 +101,7 @@ func (s *session) rightsOn(key rightsKey) int32 {
 			defer s.console.survive(nil)
 			ctx, cancel := context.WithTimeout(s.ctx, brokerTimeout)
 			defer cancel()
-			if granted, err := s.askRights(ctx, key); err == nil {
-				a.granted = granted
-			} else if lacksRight(err) {
-				a.granted = 0
-			}
+			a.granted = s.grantedOn(ctx, key)
 		}()
 	}
 	known.mu.Unlock()
@@ -126,14 +134,40 @@ func (v *visit) isRefused(l link) bool {
 	if u.Path == registerPath {
 		return v.isRegistrationRefused(u.Query().Get("subject"))
 	}
-	own := map[string]string{"topic TOPIC": v.r.PathValue("topic")}
+	// Asking about the topic or group of each row of a list would take too many requests.
+	own := map[string]string{"topic": v.r.PathValue("topic")}
 	if v.r.Pattern == "GET /group" || v.r.Pattern == "GET /dead-letters" {
-		own["group GROUP"] = cmp.Or(v.param("name"), v.param("group"))
+		own["group"] = cmp.Or(v.param("name"), v.param("group"))
 	}
-	for grant := range strings.SplitSeq(changeKinds[strings.TrimPrefix(u.Path, "/change/")].grant, "; ") {
+	names := map[string]string{}
+	for kind, placeholder := range map[string]string{"topic": "TOPIC", "group": "GROUP"} {
+		if own[kind] == u.Query().Get(kind) {
+			names[placeholder] = own[kind]
+		}
+	}
+	return lacksGrant(changeKinds[strings.TrimPrefix(u.Path, "/change/")].grant, names, v.rightsOn)
+}
+
+// checkGrants returns an error if the brokers say that the user lacks a right for the change in the URL. It
+// takes no recent answer, which may be from before a grant.
+func (v *visit) checkGrants(ctx context.Context, grants string, form url.Values) error {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	get := func(name string) string { return strings.TrimSpace(form.Get(name)) }
+	names := map[string]string{"TOPIC": cmp.Or(v.param("topic"), get("topic")), "GROUP": v.param("group"), "TARGET": get("target")}
+	if lacksGrant(grants, names, func(key rightsKey) int32 { return v.grantedOn(ctx, key) }) {
+		return kerr.ClusterAuthorizationFailed // withGrants names the rights
+	}
+	return nil
+}
+
+// lacksGrant reports whether one of the rights in changeKind.grant is known to be missing. The parameter names has
+// the resources by their placeholders. Those that it lacks are not checked.
+func lacksGrant(grants string, names map[string]string, rightsOn func(rightsKey) int32) bool {
+	for grant := range strings.SplitSeq(grants, "; ") {
 		words, resource, _ := strings.Cut(grant, " ")
-		kind, _, _ := strings.Cut(resource, " ")
-		if resource != "cluster" && (own[resource] == "" || own[resource] != u.Query().Get(kind)) {
+		kind, placeholder, _ := strings.Cut(resource, " ")
+		if kind != "cluster" && names[placeholder] == "" {
 			continue
 		}
 		if slices.ContainsFunc(strings.Split(words, ","), func(word string) bool {
@@ -141,7 +175,7 @@ func (v *visit) isRefused(l link) bool {
 			if !ok {
 				return false
 			}
-			granted := v.rightsOn(rightsKey{kind, own[resource]})
+			granted := rightsOn(rightsKey{kind, names[placeholder]})
 			// A user who may not describe a resource is told no rights. All of these but AlterConfigs would imply that one.
 			return granted >= 0 && granted&(1<<op) == 0 && (granted != 0 || op != kmsg.ACLOperationAlterConfigs)
 		}) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/url"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
 	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -109,6 +111,19 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record, flags []string) 
 	return c, err
 }
 
+// writeBasis returns the basis of the change for a record. Its notes are not part of that, since they depend on
+// the topic's newest keys. The outcome is that of the record's original, if it has one.
+func writeBasis(c *change, r *kgo.Record, partitioner records.Partitioner, outcome scan.Outcome) any {
+	hash := int32(0)
+	if r.Key != nil && r.Partition == records.AnyPartition {
+		if partitioner == nil {
+			partitioner, _ = records.ParsePartitioner(records.DefaultPartitioner) // it is known
+		}
+		hash, _ = partitioner(r.Key, math.MaxInt32)
+	}
+	return []any{c.summary, r.Partition, hash, outcome == scan.Aborted}
+}
+
 // write sends a record with a client of its own, whose end also ends the attempts.
 func (s *session) write(ctx context.Context, c *change, r *kgo.Record, partitioner records.Partitioner) error {
 	limit := producing.FindLimit(ctx, s.kafka, r.Topic)
@@ -152,15 +167,18 @@ func planSendAgain(ctx context.Context, v *visit, form url.Values) (c *change, e
 		return nil, err
 	}
 	var notes []string
+	var outcome scan.Outcome
 	withCopy := func(ctx context.Context, use func(*kgo.Record) error) error {
 		return v.withRecord(ctx, source, func(r *storedRecord) error {
-			if notes = outcomeNotes(r.outcome); target != source || partitioner.Hashes(r.Key) {
+			notes, outcome = outcomeNotes(r.outcome), r.outcome
+			if target != source || partitioner.Hashes(r.Key) {
 				r.Partition = records.AnyPartition
 			}
 			return use(&kgo.Record{Topic: target, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
 		})
 	}
 	var followed records.Partitioner
+	var basis any
 	err = withCopy(ctx, func(r *kgo.Record) (err error) {
 		if c, err = v.writeChange(ctx, r, flags); err != nil {
 			return err
@@ -168,10 +186,12 @@ func planSendAgain(ctx context.Context, v *visit, form url.Values) (c *change, e
 		var hashNotes []string
 		followed, hashNotes, err = v.followKeys(ctx, r, partitioner)
 		c.notes = append(c.notes, hashNotes...)
+		basis = writeBasis(c, r, followed, outcome)
 		return err
 	})
 	if err == nil {
 		c.notes = append(notes, c.notes...)
+		c.basis = basis
 		c.apply = func(ctx context.Context) error {
 			return withCopy(ctx, func(r *kgo.Record) error { return v.write(ctx, c, r, followed) })
 		}

@@ -111,15 +111,8 @@ func planRegister(ctx context.Context, v *visit, form url.Values) (*change, erro
 		c.summary, c.notes = describeNextVersion(ctx, registry, subject, latest)
 		c.code = v.reviewedDifference(ctx, registry, latest, s)
 	}
+	c.basis = []any{latest.Number, latest.ID, c.notes} // the registry would let this version undo a colleague's
 	c.apply = func(ctx context.Context) error {
-		// The registry checks the compatibility again, but would let this version undo a colleague's.
-		present, err := v.precedingVersion(ctx, registry, subject)
-		if err != nil {
-			return err
-		}
-		if present.Number != latest.Number || present.ID != latest.ID {
-			return errors.New("the subject has changed since the review, so nothing was registered. Review the schema again")
-		}
 		registered, err := registry.Register(ctx, subject, s, false)
 		c.Done = fmt.Sprintf("Registered the schema in %s, with the id %d.", subject, registered.ID)
 		return v.registrationError(err)

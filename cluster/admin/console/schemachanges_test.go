@@ -54,7 +54,7 @@ func (u *user) registerSchemas() {
 	plan := u.wantText(review(next+strings.Repeat(" ", 100<<10)), http.StatusOK, "follows version 2", "BACKWARD allows", "rules stay", `+ "name": "note"`, "-reference Money")
 	u.lack(plan, "hasCity")
 	u.wantText(u.do("/apply", applyForm(plan, "")), http.StatusOK, "Registered the schema", "Version 3 the latest", "hasCity")
-	refused(u.do("/apply", applyForm(stale, "")), other, "has changed since the review")
+	u.confirm(stale, "", http.StatusConflict, newReview, "follows version 3")
 	refused(review(next), next, "already, as version 3")
 
 	u.register("events", subjects.Schema{Type: "PROTOBUF", Text: `syntax = "proto3"; message E { int32 a = 1; }`})

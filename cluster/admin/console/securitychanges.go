@@ -71,26 +71,16 @@ func planAddUser(ctx context.Context, v *visit, form url.Values) (*change, error
 	if err := syntax.CheckUserName(name); err != nil {
 		return nil, err
 	}
-	checkNew := func(ctx context.Context) error {
-		known, err := v.cluster.Users(ctx, name)
-		if len(known) > 0 {
-			return fmt.Errorf("user %s exists; its row in the list has a link to change the password", name)
-		}
-		return err
-	}
 	c, err := v.passwordChange(name, form, []operate.Credential{{Mechanism: operate.ScramSHA512, Iterations: operate.MinIterations}, {Mechanism: operate.ScramSHA256, Iterations: operate.MinIterations}})
 	if err != nil {
 		return nil, err
 	}
 	c.summary, c.button, c.Done, c.Command = "User "+name+" will be added. It may do what the ACLs allow.", "Add user", "User "+name+" was added.", v.command("user add", []string{name})
-	set := c.apply
-	c.apply = func(ctx context.Context) error {
-		if err := checkNew(ctx); err != nil {
-			return err
-		}
-		return set(ctx)
+	known, err := v.cluster.Users(ctx, name)
+	if len(known) > 0 {
+		return nil, fmt.Errorf("user %s exists; its row in the list has a link to change the password", name)
 	}
-	return c, checkNew(ctx)
+	return c, err
 }
 
 func (v *visit) knownUser(ctx context.Context) (operate.User, error) {
@@ -217,17 +207,17 @@ func planRevoke(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 		Deny:  a.Deny, Host: a.Host, Literal: !a.Prefix && a.Name != "*" && strings.HasSuffix(a.Name, "*"),
 	}
 	user, isAdministrator := syntax.AdministratorOf(a)
-	var err error
-	if isAdministrator {
+	known, err := v.cluster.ACLs(ctx, operate.ACLFilter{Principal: a.Principal})
+	if err == nil && !slices.Contains(known, a) {
+		err = errors.New("there is no such ACL")
+	}
+	if err == nil && isAdministrator {
 		err = v.checkLockout(ctx, user)
 	}
 	return &change{
 		summary: "This ACL will be removed: " + a.String(), button: "Revoke", confirm: user, Done: "The ACL was removed.", next: "/security", Command: v.aclCommand("acl revoke", words),
 		apply: func(ctx context.Context) error {
-			removed, err := v.cluster.RemoveACLs(ctx, a)
-			if len(removed) == 0 {
-				return cmp.Or(err, errors.New("there is no such ACL"))
-			}
+			_, err := v.cluster.RemoveACLs(ctx, a)
 			return err
 		},
 	}, err
@@ -292,14 +282,19 @@ func planQuota(_ context.Context, v *visit, form url.Values) (*change, error) {
 	}, nil
 }
 
-func planRemoveQuota(_ context.Context, v *visit, _ url.Values) (*change, error) {
+func planRemoveQuota(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	var entity operate.QuotaEntity
 	err := json.Unmarshal([]byte(v.param("entity")), &entity)
 	if err != nil || len(entity) == 0 || slices.ContainsFunc(slices.Collect(maps.Keys(entity)), func(key string) bool { return entityFlags[key] == "" }) {
 		return nil, errors.New("which quotas? Choose some on the Security page")
 	}
+	all, err := v.cluster.Quotas(ctx)
+	i := slices.IndexFunc(all, func(q operate.Quotas) bool { return asJSON(q.Entity) == asJSON(entity) })
+	if i < 0 {
+		return &change{summary: fmt.Sprintf("There are no quotas of %s.", entity)}, err
+	}
 	return &change{
-		summary: fmt.Sprintf("All quotas of %s will be removed.", entity), button: "Remove", Done: "The quotas were removed.", next: "/security", Command: v.command("quota remove", nil, flagsOfEntity(entity)...),
+		summary: fmt.Sprintf("All quotas of %s will be removed: %s.", entity, formatQuotas(all[i].Values)), button: "Remove", Done: "The quotas were removed.", next: "/security", Command: v.command("quota remove", nil, flagsOfEntity(entity)...),
 		apply: func(ctx context.Context) error {
 			_, err := v.cluster.RemoveQuotas(ctx, entity)
 			return err

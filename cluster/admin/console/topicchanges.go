@@ -259,6 +259,7 @@ func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
 		button: "Delete records", confirm: name, Done: "The topic was trimmed by " + counted(sum, "record") + ".", next: topicURL(name),
 		Command: v.command("topic trim", []string{name}, append(flags, flag("until", word), "--yes")...),
 		apply:   func(ctx context.Context) error { return v.cluster.Trim(ctx, steps) },
+		basis:   len(steps), // the reviewed offsets are applied, wherever the end or a time ago is by then
 	}, err
 }
 
@@ -277,7 +278,9 @@ func planDeleteTopic(ctx context.Context, v *visit, _ url.Values) (*change, erro
 	f, err := v.figures(ctx, t.Topic)
 	records, _, _ := f.sum(t.Partitions.Sorted()...)
 	c := &change{button: "Delete topic", confirm: t.Topic, Done: "Topic " + t.Topic + " was deleted.", next: "/topics", Command: v.command("topic delete", []string{t.Topic})}
-	v.protectionOf(ctx, t.Topic).describeDeletion(c, fmt.Sprintf("its %s, its records (%s) and the offsets of its groups", counted(len(t.Partitions), "partition"), records.Text))
+	backup := v.protectionOf(ctx, t.Topic)
+	backup.describeDeletion(c, fmt.Sprintf("its %s, its records (%s) and the offsets of its groups", counted(len(t.Partitions), "partition"), records.Text))
+	c.basis = []any{len(t.Partitions), backup.isCovered, len(c.notes)}
 	c.apply = func(ctx context.Context) error {
 		answers, err := v.cluster.DeleteTopics(ctx, t.Topic)
 		if err = cmp.Or(err, answers[t.Topic]); err == nil {

@@ -78,10 +78,11 @@ func planAbort(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	t := newTable("", "#Producer", "#Open for", "Partitions")
 	t.add(plainNumber(list[0].ProducerID), optional(list[0].OpenMillis, age), text(formatAssignment(list[0].Partitions)))
 	return &change{
-		summary: "The records of the transaction that is open then will be discarded, and its producer is fenced: the application must start again.", preview: t,
+		summary: "The records of this transaction will be discarded, and its producer is fenced: the application must start again.", preview: t,
 		button: "Abort", confirm: id, Done: "The transaction was aborted.", next: "/transactions", Command: v.command("txn abort", []string{id}),
-		apply: func(ctx context.Context) error { return v.cluster.AbortTransaction(ctx, id) },
-	}, nil
+		apply: func(ctx context.Context) error { return v.cluster.AbortDescribedTransaction(ctx, list[0]) },
+		basis: []any{list[0].ProducerID, list[0].StartTimestamp},
+	}, list[0].CheckAbort()
 }
 
 func planAbortHanging(ctx context.Context, v *visit, _ url.Values) (*change, error) {

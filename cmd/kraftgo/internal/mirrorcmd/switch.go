@@ -252,15 +252,15 @@ func mirrorFailover(c *cli.Context) error {
 		return errors.New("--dry-run changes nothing, and --yes does: give only one of them")
 	}
 	return withMirror(c, name, func(s *connection.Session) error {
-		attempt := func(dryRun bool) error {
-			result, err := runSwitch(c, s, s.Cluster.FailOver, name, operate.CutOverOptions{Topics: topics, DryRun: dryRun})
+		attempt := func(dryRun bool) (switchResult, error) {
+			return runSwitch(c, s, s.Cluster.FailOver, name, operate.CutOverOptions{Topics: topics, DryRun: dryRun})
+		}
+		if !c.Bool("yes") {
+			shown, err := attempt(true)
 			if err != nil {
 				return err
 			}
-			return printSwitch(c, result, addFailover)
-		}
-		if !c.Bool("yes") {
-			if err := attempt(true); err != nil || c.Bool("dry-run") {
+			if err := printSwitch(c, shown, addFailover); err != nil || c.Bool("dry-run") {
 				return err
 			}
 			if !terminal.IsTypedByHand(c) {
@@ -269,8 +269,19 @@ func mirrorFailover(c *cli.Context) error {
 			if !askUntilSignal(c, s, "What has not been copied is given up. Type the name of the mirror to fail over: ", name) {
 				return errors.New("nothing was changed")
 			}
+			now, err := attempt(true)
+			if err != nil {
+				return err
+			}
+			if len(now.Refusals)+len(now.Waiting) == 0 && !slices.Equal(now.TopicNames(), shown.TopicNames()) {
+				return exit.Refuse("nothing was changed, since the mirror has other topics than were shown; run the command again")
+			}
 		}
-		return attempt(false)
+		result, err := attempt(false)
+		if err != nil {
+			return err
+		}
+		return printSwitch(c, result, addFailover)
 	})
 }
 

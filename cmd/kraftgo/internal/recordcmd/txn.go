@@ -281,14 +281,21 @@ func abortTransaction(c *cli.Context, s *connection.Session, id string) error {
 	if err != nil {
 		return err
 	}
-	if d := described[0]; d.State.IsOpen() {
-		question := fmt.Sprintf("The records of %s in %s are dropped, and its application has to start again. Type the id to abort the transaction: ",
-			escape.Name(id), plural.Count(d.CountPartitions(), "partition"))
-		if err := confirmAbort(c, s, question, escape.Name(id)); err != nil {
-			return err
-		}
+	d := described[0]
+	if err := d.CheckAbort(); err != nil {
+		return err
 	}
-	if err := s.Cluster.AbortTransaction(s.Ctx, id); err != nil {
+	question := fmt.Sprintf("The records of %s in %s are dropped, and its application has to start again. Type the id to abort the transaction: ",
+		escape.Name(id), plural.Count(d.CountPartitions(), "partition"))
+	if err := confirmAbort(c, s, question, escape.Name(id)); err != nil {
+		return err
+	}
+	if asksBeforeAbort(c) {
+		err = s.Cluster.AbortDescribedTransaction(s.Ctx, d)
+	} else {
+		err = s.Cluster.AbortTransaction(s.Ctx, id)
+	}
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(c.App.Writer, "aborted the transaction of %s\n", escape.Name(id))
@@ -310,6 +317,10 @@ func abortHanging(c *cli.Context, s *connection.Session, at operate.TopicPartiti
 	if err := confirmAbort(c, s, question, at.Topic); err != nil {
 		return err
 	}
+	// While the user was asked, the transaction may have ended, and its producer may have begun another one.
+	if hanging, err = s.Cluster.HangingAt(s.Ctx, at, offset); err != nil {
+		return err
+	}
 	if err := s.Cluster.AbortHanging(s.Ctx, hanging); err != nil {
 		return err
 	}
@@ -317,10 +328,12 @@ func abortHanging(c *cli.Context, s *connection.Session, at operate.TopicPartiti
 	return nil
 }
 
+func asksBeforeAbort(c *cli.Context) bool { return !c.Bool("yes") && terminal.IsTypedByHand(c) }
+
 // confirmAbort asks the user to confirm that a transaction is to be aborted, by typing a word. It
 // returns an error if the user does not. With --yes, and in a script, it does not ask.
 func confirmAbort(c *cli.Context, s *connection.Session, question, word string) error {
-	if c.Bool("yes") || !terminal.IsTypedByHand(c) {
+	if !asksBeforeAbort(c) {
 		return nil
 	}
 	if !s.Ask(c, bufio.NewReader(c.App.Reader), question, word) {
