@@ -15,7 +15,7 @@ import (
 // given. Its other offsets stay. It is an error if members of the group subscribe to the topic. A
 // share group must have no members, and can lose only a whole topic.
 func (c *Client) DeleteOffsets(ctx context.Context, group, topic string, partitions ...int32) error {
-	doing := "delete the offsets of group " + group + " in topic " + topic
+	doing := deletingOffsets(group, topic)
 	detail, err := c.Topic(ctx, topic)
 	if err != nil {
 		return err
@@ -36,11 +36,7 @@ func (c *Client) DeleteOffsets(ctx context.Context, group, topic string, partiti
 	default:
 		err = c.deleteCommittedOffsets(ctx, doing, group, topic, all)
 	}
-	for _, known := range []*codeWithText{
-		{kerr.GroupIDNotFound, "the group does not exist"},
-		{kerr.GroupSubscribedToTopic, "members of the group subscribe to the topic; stop them first"},
-		{kerr.NonEmptyGroup, "the group has members; stop them first"},
-	} {
+	for _, known := range []*codeWithText{{kerr.GroupIDNotFound, "the group does not exist"}, errSubscribed, errOffsetsAreUsed} {
 		if errors.Is(err, known.code) {
 			return refuse("%s: %w", doing, known)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // maxDrainRounds is how many rounds of moves a drain makes. Each round moves the replicas that the
@@ -59,6 +60,57 @@ func (e *CordonRemainsError) Error() string {
 // Unwrap returns why the drain failed.
 func (e *CordonRemainsError) Unwrap() error { return e.Err }
 
+// IncompleteDrainError is the reason of the error of a drain without MoveOptions.Wait that has begun to move some
+// replicas, and cannot move the others.
+type IncompleteDrainError struct {
+	Moving, Staying int   // replicas
+	Err             error // why some stay
+}
+
+// Error implements error.
+func (e *IncompleteDrainError) Error() string {
+	return fmt.Sprintf("%s %s moving, and %d %s: %v", plural.Count(e.Moving, "partition"), plural.Pick(e.Moving, "is", "are"), e.Staying, plural.Pick(e.Staying, "stays", "stay"), e.Err)
+}
+
+// Unwrap returns why some replicas stay.
+func (e *IncompleteDrainError) Unwrap() error { return e.Err }
+
+// incompleteErr returns nil if all replicas can move.
+func (p drainPlan) incompleteErr() error {
+	if p.stuckErr == nil {
+		return nil
+	}
+	return &Error{&IncompleteDrainError{Moving: p.replicas - p.staying, Staying: p.staying, Err: p.stuckErr}}
+}
+
+// PlanDrain returns the moves that [Client.Drain] would begin now, and how many replicas would stay on the broker. It
+// changes nothing, and refuses what Drain refuses.
+func (c *Client) PlanDrain(ctx context.Context, broker int32) (_ Plan, staying int, _ error) {
+	_, plan, err := c.checkDrain(ctx, broker)
+	return plan.Plan, plan.staying, err
+}
+
+// checkDrain returns why a drain cannot begin, or else its first round.
+func (c *Client) checkDrain(ctx context.Context, broker int32) (_ *Layout, plan drainPlan, _ error) {
+	layout, err := c.Layout(ctx)
+	if err != nil {
+		return nil, plan, err
+	}
+	if err := c.checkNothingHidden(ctx, layout.Brokers, broker); err != nil {
+		return nil, plan, err
+	}
+	if !layout.isRegistered(broker) && layout.replicasOfUnlisted()[broker] == 0 {
+		return nil, plan, refuseUnregistered(broker)
+	}
+	// A drain that can move nothing is refused before it cordons the broker. Otherwise the cordon
+	// might remain after the failure, and could keep topics from being created.
+	plan = layout.planDrain(broker)
+	if plan.stuckErr != nil && len(plan.assignments) == 0 {
+		return nil, plan, plan.stuckErr
+	}
+	return layout, plan, nil
+}
+
 // drain moves all replicas off one broker.
 type drain struct {
 	client  *Client
@@ -79,14 +131,11 @@ func newDrain(c *Client, broker int32, o MoveOptions, report func(Event)) *drain
 func (d *drain) run(ctx context.Context, unregister bool) error {
 	setup, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
-	layout, err := d.client.Layout(setup)
+	layout, _, err := d.client.checkDrain(setup, d.broker)
 	if err != nil {
 		return err
 	}
-	if err := d.client.checkNothingHidden(setup, layout.Brokers, d.broker); err != nil {
-		return err
-	}
-	if !layout.isRegistered(d.broker) && layout.replicasOfUnlisted()[d.broker] > 0 {
+	if !layout.isRegistered(d.broker) {
 		// The broker was unregistered before, and has replicas still. It cannot be cordoned or
 		// unregistered.
 		d.report(DrainStarted{Broker: d.broker})
@@ -96,11 +145,6 @@ func (d *drain) run(ctx context.Context, unregister bool) error {
 	configBroker, err := chooseConfigBroker(layout.Brokers, d.broker)
 	if err != nil {
 		return err
-	}
-	// A drain that can move nothing is refused before it cordons the broker. Otherwise the cordon
-	// might remain after the failure, and could keep topics from being created.
-	if plan := layout.planDrain(d.broker); plan.stuckErr != nil && len(plan.assignments) == 0 {
-		return plan.stuckErr
 	}
 	before, describeErr := d.client.describeCordon(setup, configBroker, d.broker)
 	err = d.client.setCordon(setup, layout.Brokers, d.broker, allLogDirs)
@@ -169,7 +213,7 @@ func (d *drain) moveRound(ctx context.Context) (holdsNothing bool, err error) {
 	begun, err := d.client.moveReplicas(ctx, plan.assignments, d.options, d.report)
 	d.begun = d.begun || begun
 	if err == nil && !d.options.Wait {
-		err = plan.stuckErr // with Wait, the next round returns it
+		err = plan.incompleteErr() // with Wait, the next round returns why replicas stay
 	}
 	return false, err
 }

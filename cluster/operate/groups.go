@@ -244,7 +244,7 @@ func (c *Client) DeleteGroups(ctx context.Context, names ...string) (map[string]
 		case errors.Is(answer.Err, kerr.GroupIDNotFound):
 			out[name] = refuse("%s: %w", doing, &codeWithText{kerr.GroupIDNotFound, "it does not exist"})
 		case errors.Is(answer.Err, kerr.NonEmptyGroup):
-			out[name] = refuse("%s: %w", doing, &codeWithText{kerr.NonEmptyGroup, "it has members; stop them first, or remove them with 'kraftgo group kick'"})
+			out[name] = refuse("%s: %w", doing, errNonEmptyGroup)
 		default:
 			out[name] = WrapError(doing, answer.Err)
 		}

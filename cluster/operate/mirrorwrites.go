@@ -31,10 +31,23 @@ func (c *Client) ExplainRefusedWrite(ctx context.Context, topic string, err erro
 	}
 	mirror, lookupErr := c.MirrorOf(ctx, topic)
 	if mirror != "" {
-		return refuse("topic %s is a read-only copy that mirror %s keeps. Write to its source, or make it writable with 'kraftgo mirror cutover %s'", topic, mirror, escape.Argument(mirror))
+		return refuseMirrored(topic, mirror)
 	}
 	if errors.Is(lookupErr, kerr.ClusterAuthorizationFailed) {
 		return refuse("%w A topic that a mirror copies refuses all records, and a compacted one those without a key", err)
 	}
 	return err
+}
+
+// CheckWritable returns the error of [Client.ExplainRefusedWrite] if a mirror keeps a topic. It returns nil if
+// this client may not read the topic's settings.
+func (c *Client) CheckWritable(ctx context.Context, topic string) error {
+	if mirror := c.reportedMirror(ctx, topic); mirror != "" {
+		return refuseMirrored(topic, mirror)
+	}
+	return nil
+}
+
+func refuseMirrored(topic, mirror string) error {
+	return refuse("topic %s is a read-only copy that mirror %s keeps. Write to its source, or make it writable with 'kraftgo mirror cutover %s'", topic, mirror, escape.Argument(mirror))
 }

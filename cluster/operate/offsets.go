@@ -193,7 +193,11 @@ func (c *Client) findNewOffsets(ctx context.Context, group string, r OffsetReset
 				return out, refuse("group %s has no committed offsets%s: name the topics", group, c.ifRestricted(ctx, inVisibleTopics))
 			}
 		}
-		out.fitted, err = c.FindOffsets(ctx, *r.To, topics...)
+		chosen, err := c.choosePartitions(ctx, topics, amongPartitions(r.Partitions))
+		if err != nil {
+			return out, err
+		}
+		out.fitted, err = c.findChosenOffsets(ctx, *r.To, chosen)
 		return out, err
 	case r.FromGroup != "":
 		source, err := c.committedOffsets(ctx, r.FromGroup)
@@ -220,7 +224,7 @@ func (c *Client) findNewOffsets(ctx context.Context, group string, r OffsetReset
 	if r.Shift == 0 {
 		out.asked = wanted
 	}
-	out.fitted, err = c.fitOffsets(ctx, wanted)
+	out.fitted, err = c.fitOffsets(ctx, wanted, r.Partitions)
 	return out, err
 }
 
@@ -249,30 +253,33 @@ func addWithoutOverflow(a, b int64) int64 {
 }
 
 // fitOffsets replaces each offset that is outside a partition's log by the start or the end of the
-// log, whichever is nearer. It is an error if a partition does not exist.
-func (c *Client) fitOffsets(ctx context.Context, wanted PartitionOffsets) (PartitionOffsets, error) {
+// log, whichever is nearer. It is an error if a partition does not exist. If numbers is not empty, the
+// result has only those partitions.
+func (c *Client) fitOffsets(ctx context.Context, wanted PartitionOffsets, numbers []int32) (PartitionOffsets, error) {
 	topics := slices.Sorted(maps.Keys(wanted))
 	for _, topic := range topics {
 		if err := c.checkPartitions(ctx, []string{topic}, slices.Sorted(maps.Keys(wanted[topic]))); err != nil {
 			return nil, err
 		}
 	}
-	start, err := newPartitionOffsets(c.admin.ListStartOffsets(ctx, topics...))
+	chosen, err := c.choosePartitions(ctx, topics, func(at TopicPartition) bool {
+		_, isWanted := wanted[at.Topic][at.Partition]
+		return isWanted && amongPartitions(numbers)(at)
+	})
 	if err != nil {
 		return nil, err
 	}
-	end, err := c.EndOffsets(ctx, false, topics...)
+	start, err := c.listChosenOffsets(ctx, timestampOfStart, chosen)
 	if err != nil {
 		return nil, err
 	}
-	out := PartitionOffsets{}
-	for topic, partitions := range wanted {
-		out[topic] = map[int32]int64{}
-		for p, offset := range partitions {
-			out[topic][p] = min(max(offset, start[topic][p]), end[topic][p])
+	out, err := c.listChosenOffsets(ctx, timestampOfEnd, chosen)
+	for topic, ends := range out {
+		for p, end := range ends {
+			ends[p] = min(max(wanted[topic][p], start[topic][p]), end)
 		}
 	}
-	return out, nil
+	return out, err
 }
 
 // newOffsetChanges returns the changes from the committed offsets to the new ones, sorted by topic
@@ -298,23 +305,37 @@ func newOffsetChanges(offsets PartitionOffsets, committed kadm.OffsetResponses, 
 // may still join after ResetOffsets has checked this. Then the group coordinator refuses the new
 // offsets. For a share group that exists, it calls [Client.ResetShareOffsets].
 func (c *Client) ResetOffsets(ctx context.Context, group string, changes []OffsetChange) error {
-	groups, err := c.listGroups(ctx)
-	if err != nil {
+	isShare, err := c.checkReset(ctx, group)
+	switch {
+	case err != nil:
 		return err
-	}
-	if i := slices.IndexFunc(groups, func(g Group) bool { return g.Group == group }); i >= 0 {
-		if groups[i].Type == ShareGroup {
-			return c.ResetShareOffsets(ctx, group, changes)
-		}
-		d, err := c.DescribeMembers(ctx, groups[i])
-		if err != nil {
-			return err
-		}
-		if len(d.Members) > 0 {
-			return refuse("group %s has members (%d): stop them first, or remove them with 'kraftgo group kick'", group, len(d.Members))
-		}
+	case isShare:
+		return c.ResetShareOffsets(ctx, group, changes)
 	}
 	return c.commitOffsets(ctx, group, changes)
+}
+
+// CheckReset returns the error with which [Client.ResetOffsets] would refuse a group now, or nil.
+func (c *Client) CheckReset(ctx context.Context, group string) error {
+	_, err := c.checkReset(ctx, group)
+	return err
+}
+
+func (c *Client) checkReset(ctx context.Context, group string) (isShare bool, _ error) {
+	groups, err := c.listGroups(ctx)
+	i := slices.IndexFunc(groups, func(g Group) bool { return g.Group == group })
+	if i < 0 {
+		return false, err
+	}
+	d, err := c.DescribeMembers(ctx, groups[i])
+	isShare = groups[i].Type == ShareGroup
+	switch {
+	case err != nil || len(d.Members) == 0:
+		return isShare, err
+	case isShare:
+		return true, refuse("set the start offsets of group %s: %w", group, errNonEmptyGroup)
+	}
+	return false, refuse("group %s has members (%d), and can be reset only without any. %s", group, len(d.Members), howToEmptyGroup(group))
 }
 
 func (c *Client) commitOffsets(ctx context.Context, group string, changes []OffsetChange) error {

@@ -135,6 +135,7 @@ func (l *Layout) Plan(goals Goals) (Plan, error) {
 type drainPlan struct {
 	Plan
 	replicas    int          // how many the broker holds
+	staying     int          // how many of them do not move
 	assignments []Assignment // the moves of the plan, and the moves off the broker that are under way already
 	// stuckErr names the topics with replicas that cannot move, since all other brokers that may
 	// get replicas have one already, or since there is no such broker; nil: all replicas can move.
@@ -158,6 +159,12 @@ func (l *Layout) planDrain(id int32) drainPlan {
 		}
 	}
 	d.assignments = l.movesOffBroker(d.Plan, id)
+	d.staying = d.replicas
+	for _, a := range d.assignments {
+		if !slices.Contains(a.Replicas, id) {
+			d.staying--
+		}
+	}
 	return d
 }
 

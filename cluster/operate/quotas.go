@@ -100,14 +100,22 @@ func (c *Client) SetQuotas(ctx context.Context, entity QuotaEntity, values map[s
 // ChangeQuotas sets some quotas of an entity and removes others. It sends one request, so the
 // change is atomic.
 func (c *Client) ChangeQuotas(ctx context.Context, entity QuotaEntity, values map[string]float64, removedKeys []string) error {
-	var changes []kadm.AlterClientQuotaOp
+	return alterQuotas(ctx, c.admin.AlterClientQuotas, "set quotas of "+entity.String(), entity, quotaChanges(values, removedKeys))
+}
+
+// CheckQuotas returns the error with which the brokers would refuse [Client.SetQuotas], and changes nothing.
+func (c *Client) CheckQuotas(ctx context.Context, entity QuotaEntity, values map[string]float64) error {
+	return alterQuotas(ctx, c.admin.ValidateAlterClientQuotas, "set quotas of "+entity.String(), entity, quotaChanges(values, nil))
+}
+
+func quotaChanges(values map[string]float64, removedKeys []string) (changes []kadm.AlterClientQuotaOp) {
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(removedKeys))) {
 		changes = append(changes, kadm.AlterClientQuotaOp{Key: key, Remove: true})
 	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		changes = append(changes, kadm.AlterClientQuotaOp{Key: key, Value: values[key]})
 	}
-	return c.alterQuotas(ctx, "set quotas of "+entity.String(), entity, changes)
+	return changes
 }
 
 // RemoveQuotas removes the quotas of an entity that have the given keys, or all if no keys are
@@ -133,15 +141,18 @@ func (c *Client) RemoveQuotas(ctx context.Context, entity QuotaEntity, keys ...s
 	if len(changes) == 0 {
 		return removed, nil
 	}
-	return removed, c.alterQuotas(ctx, "remove quotas of "+entity.String(), entity, changes)
+	return removed, alterQuotas(ctx, c.admin.AlterClientQuotas, "remove quotas of "+entity.String(), entity, changes)
 }
 
-func (c *Client) alterQuotas(ctx context.Context, doing string, entity QuotaEntity, changes []kadm.AlterClientQuotaOp) error {
+// quotaRequest changes quotas, or only validates the changes.
+type quotaRequest func(context.Context, []kadm.AlterClientQuotaEntry) (kadm.AlteredClientQuotas, error)
+
+func alterQuotas(ctx context.Context, send quotaRequest, doing string, entity QuotaEntity, changes []kadm.AlterClientQuotaOp) error {
 	entry := kadm.AlterClientQuotaEntry{Ops: changes}
 	for _, part := range slices.Sorted(maps.Keys(entity)) {
 		entry.Entity = append(entry.Entity, kadm.ClientQuotaEntityComponent{Type: part, Name: entity[part]})
 	}
-	answers, err := c.admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
+	answers, err := send(ctx, []kadm.AlterClientQuotaEntry{entry})
 	if err != nil {
 		return wrapWithRight(doing, auth.AlterConfigs, err, "")
 	}

@@ -221,6 +221,23 @@ func (c *Client) findLosses(ctx context.Context, r Resource, changes []SettingCh
 	return losses
 }
 
+// TopicDefaults returns a function that gives the value of a setting in a topic that has none of its own.
+// That is [UnknownValue] if the client may not read the brokers' settings. Its first call sends the requests.
+func (c *Client) TopicDefaults(ctx context.Context) func(name string) string {
+	ofBroker := sync.OnceValue(func() map[string]*string {
+		ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+		defer cancel()
+		values, _ := c.anyBrokerSettings(ctx) // without them, the defaults are unknown
+		return values
+	})
+	return func(name string) string {
+		if config.Lookup(config.Topic, name) == nil {
+			return UnknownValue
+		}
+		return topicValue(name, ofBroker())
+	}
+}
+
 // lastChange returns the change of a setting that counts.
 func lastChange(changes []SettingChange, name string) (_ SettingChange, ok bool) {
 	for _, change := range slices.Backward(changes) {

@@ -211,7 +211,7 @@ func (c *Client) ResetShareOffsets(ctx context.Context, group string, changes []
 		return WrapError(doing, err)
 	}
 	if response.ErrorCode == kerr.NonEmptyGroup.Code {
-		return refuse("%s: %w", doing, &codeWithText{kerr.NonEmptyGroup, "it has members; stop them first, or remove them with 'kraftgo group kick'"})
+		return refuse("%s: %w", doing, errNonEmptyGroup)
 	}
 	err = wrapCode(doing, response.ErrorCode, response.ErrorMessage)
 	for _, t := range response.Topics {

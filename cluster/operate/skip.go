@@ -179,7 +179,7 @@ func (c *Client) SkipRecord(ctx context.Context, s Skip) error {
 	if err != nil {
 		return err
 	}
-	blocked := refuse("group %s is in use, and %w. %s", escape.Name(s.Group), ErrGroupHasMembers, howToEmptyGroup(s.Group))
+	blocked := s.refuseMembers()
 	switch now, ok := offsets.Lookup(s.Topic, s.Partition); {
 	case now.Err != nil:
 		return WrapError("look up the offsets of group "+s.Group, now.Err)

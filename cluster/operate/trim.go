@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // TrimStep is a partition whose first records are deleted.
@@ -35,22 +37,43 @@ func (c *Client) PlanTrim(ctx context.Context, topic string, until Position, par
 			return nil, refuse("topic %s has no partition %d: it has %d", topic, p, len(detail.Partitions))
 		}
 	}
-	starts, err := c.FindOffsets(ctx, Position{Kind: AtStart}, topic)
+	chosen, err := c.choosePartitions(ctx, []string{topic}, amongPartitions(partitions))
 	if err != nil {
 		return nil, err
 	}
-	newStarts, err := c.FindOffsets(ctx, until, topic)
+	starts, err := c.findChosenOffsets(ctx, Position{Kind: AtStart}, chosen)
+	if err != nil {
+		return nil, err
+	}
+	newStarts, err := c.findChosenOffsets(ctx, until, chosen)
 	if err != nil {
 		return nil, err
 	}
 	out := []TrimStep{}
 	for _, p := range slices.Sorted(maps.Keys(newStarts[topic])) {
-		if len(partitions) == 0 || slices.Contains(partitions, p) {
-			out = append(out, TrimStep{topic, p, starts[topic][p], max(starts[topic][p], newStarts[topic][p])})
+		out = append(out, TrimStep{topic, p, starts[topic][p], max(starts[topic][p], newStarts[topic][p])})
+	}
+	if slices.ContainsFunc(out, func(s TrimStep) bool { return s.New > s.Start }) {
+		if err := c.checkTrimmable(ctx, topic); err != nil {
+			return nil, err
 		}
 	}
 	return out, nil
 }
+
+// checkTrimmable returns why the brokers delete no records of a topic. It returns nil if this client
+// may not read the topic's settings.
+func (c *Client) checkTrimmable(ctx context.Context, topic string) error {
+	if policy := c.TopicSetting(ctx, topic, cleanupPolicy); policy != "" && !slices.Contains(config.SplitList(policy), "delete") {
+		return refuse("topic %s cannot be trimmed: %s", topic, onlyCompacted)
+	}
+	if mirror := c.reportedMirror(ctx, topic); mirror != "" {
+		return refuse("topic %s cannot be trimmed: it is a read-only copy that mirror %s keeps. Trim its source", topic, mirror)
+	}
+	return nil
+}
+
+const onlyCompacted = "it is only compacted, and records can be deleted only if cleanup.policy has delete"
 
 // Trim deletes the records of a plan.
 func (c *Client) Trim(ctx context.Context, steps []TrimStep) error {
@@ -70,7 +93,7 @@ func (c *Client) Trim(ctx context.Context, steps []TrimStep) error {
 	var errs []error
 	answers.Each(func(a kadm.DeleteRecordsResponse) {
 		if errors.Is(a.Err, kerr.PolicyViolation) {
-			errs = append(errs, fmt.Errorf("%s cannot be trimmed: its topic is only compacted, and records can be deleted only if cleanup.policy has delete", TopicPartition{a.Topic, a.Partition}))
+			errs = append(errs, fmt.Errorf("%s cannot be trimmed: a mirror keeps its topic, or %s", TopicPartition{a.Topic, a.Partition}, onlyCompacted))
 		} else if a.Err != nil {
 			errs = append(errs, WrapError("delete records of "+TopicPartition{a.Topic, a.Partition}.String(), a.Err))
 		}

@@ -124,8 +124,7 @@ func TestFormsOfTheBackupRefuseWrongInput(t *testing.T) {
 		u.wantText(u.do(restore, values(form...)), http.StatusUnprocessableEntity, want)
 	}
 	for _, review := range []response{u.do("/change/mark", values("name", hostile)), u.do(restore, values("as", hostile)), u.do(restore, values("as", "c", "point", hostile))} {
-		u.wantText(review, http.StatusOK, hostile)
-		u.wantText(u.do("/apply", applyForm(review, "")), http.StatusUnprocessableEntity, "Review")
+		u.wantText(review, http.StatusUnprocessableEntity, "<img src=x", "Review")
 	}
 	u.wantText(u.do(withQuery("/change/unmark", "name", hostile), nil), http.StatusOK, "There is no such mark", hostile)
 	u.wantText(u.do(withQuery("/change/undelete", "topic", hostile, "id", hostile), values()), http.StatusUnprocessableEntity, "no such deleted topic", hostile)

@@ -11,9 +11,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -30,15 +33,23 @@ func (s *session) optionalBackupStatus(ctx context.Context) (backupstatus.Status
 	return status, nil
 }
 
+func hasMark(status backupstatus.Status, name string) bool {
+	return slices.ContainsFunc(status.Marks, func(m backupstatus.Mark) bool { return m.Name == name })
+}
+
 func markFields(ctx context.Context, v *visit) ([]field, error) {
 	_, err := v.optionalBackupStatus(ctx)
 	return []field{{Name: "name", Label: "Name", Example: "before-migration", Hint: "A letter, and then at most 63 letters, digits, dots, dashes or underscores."}}, err
 }
 
-func planMark(_ context.Context, v *visit, form url.Values) (*change, error) {
+func planMark(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	name := strings.TrimSpace(form.Get("name"))
 	if name == "" {
 		return nil, errors.New("the mark needs a name")
+	}
+	status, err := v.optionalBackupStatus(ctx)
+	if err = cmp.Or(err, backupstatus.CheckMarkName(name), backupstatus.CheckNewMark(name, hasMark(status, name), len(status.Marks))); err != nil {
+		return nil, err
 	}
 	c := &change{
 		summary: "The cluster will create a consistent restore point now, with the mark " + name + ". That restore point and all later ones are kept until the mark is removed, so the bucket grows meanwhile.",
@@ -55,7 +66,7 @@ func planMark(_ context.Context, v *visit, form url.Values) (*change, error) {
 func planUnmark(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	name := v.param("name")
 	status, err := v.optionalBackupStatus(ctx)
-	if status.IsOn && !slices.ContainsFunc(status.Marks, func(m backupstatus.Mark) bool { return m.Name == name }) {
+	if status.IsOn && !hasMark(status, name) {
 		return &change{summary: "There is no such mark."}, nil
 	}
 	return &change{
@@ -74,10 +85,27 @@ func (s *session) findDeleted(ctx context.Context, topic, id string) (*backupsta
 	return nil, err
 }
 
-// checkFreeName returns an error if the user can see a topic with the name. The controller checks that again.
+// checkFreeName returns an error if a restored topic cannot get a name, as far as the user can see. The controller checks that again.
 func (s *session) checkFreeName(ctx context.Context, name string) error {
+	if why := control.CheckTopicName(name); why != "" {
+		return errors.New("the topic's name is invalid: " + why)
+	}
+	if control.InternalTopic(name) {
+		return fmt.Errorf("the brokers keep the name %s for themselves: choose another name", name)
+	}
 	if _, err := s.topic(ctx, name); err == nil {
 		return fmt.Errorf("topic %s exists: choose another name", name)
+	}
+	_, restores, _ := s.cluster.BackupTopics(ctx, name) // empty after an error
+	if slices.ContainsFunc(restores, func(r backupstatus.TopicRestore) bool { return r.State == backupstatus.Running }) {
+		return fmt.Errorf("topic %s is being restored already: the Backup page shows how far that is", name)
+	}
+	// Only the controller knows all names with which this one collides. Its other objections are about a new topic.
+	if s.needOnCluster(ctx, kmsg.ACLOperationCreate) == nil {
+		answers, _ := s.admin.ValidateCreateTopics(ctx, 1, 1, nil, name) // empty after an error
+		if a := answers[name]; errors.Is(a.Err, kerr.InvalidTopicException) {
+			return operate.WrapAnswer("create topic "+name, a.Err, a.ErrMessage)
+		}
 	}
 	return nil
 }
@@ -159,6 +187,10 @@ func planRestore(ctx context.Context, v *visit, form url.Values) (*change, error
 		return nil, errors.New("the copy needs a name of its own")
 	case at != "" && o.Point != "":
 		return nil, errors.New("give either a time or a mark")
+	case status.IsOn && status.Newest == nil:
+		return nil, errors.New("the backup has no restore point yet")
+	case status.IsOn && strings.Trim(o.Point, "0123456789") != "" && !hasMark(status, o.Point):
+		return nil, fmt.Errorf("there is no mark %s; the Backup page lists the marks", o.Point)
 	case o.Point != "":
 		when, flags = "the restore point "+o.Point, append(flags, flag("point", o.Point))
 	case at != "":

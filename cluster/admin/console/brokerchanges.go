@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -69,26 +70,38 @@ func planDrain(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan, err := v.cluster.PlanMoves(ctx, operate.Goals{Drain: []int32{id}})
-	// A broker that is alive and cannot be emptied keeps its replicas of internal topics too.
-	if b, _ := v.cluster.Broker(ctx, id); len(plan.Problems) > 0 && b != nil && b.State == operate.StateAlive { // nil if it was removed
-		plan.Moves = slices.DeleteFunc(plan.Moves, func(m operate.Move) bool { return len(m.To) < len(m.From) })
+	plan, staying, err := v.cluster.PlanDrain(ctx, id)
+	if err != nil {
+		return nil, err
 	}
 	c := v.movesChange(plan, "")
-	if len(plan.Moves) == 0 && len(plan.Problems) > 0 {
-		c.summary = "No replica can leave this broker. Let another broker join, or give its topics a lower replication factor."
-		return c, err
+	if staying > 0 {
+		c.summary += " The broker will not be empty: it keeps " + counted(staying, "partition") + "."
 	}
-	c.summary = "The broker will be cordoned, and gets no new replicas until it is uncordoned. " + c.summary + " The drain plans again, and so includes replicas that are added meanwhile."
+	c.summary = "The broker will be cordoned, and gets no new replicas until it is uncordoned. " + c.summary + " The drain plans again with the sizes of that moment, and so may choose other brokers."
 	c.button, c.confirm, c.next, c.Command = "Drain", itoa(id), "/brokers", v.command("node drain", []string{itoa(id)})
 	c.Done = fmt.Sprintf("Broker %d is cordoned, and its replicas are moving.", id)
-	c.stillHolds, c.basis = nil, c.notes
-	c.apply = func(ctx context.Context) error { return v.cluster.Drain(ctx, id, operate.MoveOptions{}, nil) }
-	return c, err
+	replicasAfter := map[operate.TopicPartition]int{}
+	for _, m := range plan.Moves {
+		replicasAfter[operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}] = len(m.To)
+	}
+	c.stillHolds, c.basis = nil, []any{replicasAfter, staying}
+	c.apply = func(ctx context.Context) error {
+		err := v.cluster.Drain(ctx, id, operate.MoveOptions{}, nil)
+		if incomplete, ok := errors.AsType[*operate.IncompleteDrainError](err); ok {
+			c.Done = fmt.Sprintf("Broker %d is cordoned. %v.", id, incomplete)
+			return nil
+		}
+		return err
+	}
+	return c, nil
 }
 
-func planUncordon(_ context.Context, v *visit, _ url.Values) (*change, error) {
+func planUncordon(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	id, err := v.brokerParam()
+	if err == nil {
+		_, err = v.cluster.Broker(ctx, id)
+	}
 	return &change{
 		summary: "The broker will get new replicas again.", button: "Uncordon", Done: fmt.Sprintf("Broker %d is not cordoned any more.", id), next: "/brokers",
 		Command: v.command("node uncordon", []string{itoa(id)}), apply: func(ctx context.Context) error { return v.cluster.Uncordon(ctx, id) },

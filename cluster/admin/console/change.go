@@ -188,7 +188,7 @@ func (v *visit) showForm(kind string, typed url.Values, problem error) {
 		}
 		body := &content{Form: f}
 		if r, ok := errors.AsType[refusalWithPreview](problem); ok && r.preview != nil {
-			body.Table = &table{Columns: r.preview.Columns, Rows: r.preview.Rows, isFixed: true}
+			body.Table = &table{Columns: r.preview.Columns, Rows: slices.Clone(r.preview.Rows), isFixed: true}
 		}
 		return body, v.withGrants(k.grant, typed, err)
 	})

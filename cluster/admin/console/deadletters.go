@@ -264,6 +264,7 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 			return err
 		})
 	}
+	c.basis = letters.Topic // the reviewed letters are sent, and none that have come since
 	return c, nil
 }
 

@@ -16,7 +16,7 @@ import (
 func resetFields(context.Context, *visit) ([]field, error) {
 	return []field{
 		{Name: "to", Label: "Reset to", Kind: "time", Hint: positionHint},
-		{Name: "shift", Label: "Or shift by", Example: "-100", Hint: "A number of records, with a minus to go back."},
+		{Name: "shift", Label: "Or shift by", Example: "-100", Hint: "A number of offsets, with a minus to go back."},
 		{Name: "topic", Label: "Topic", Example: "all in which the group has offsets"},
 		{Name: "partition", Label: "Partition", Kind: "number", Example: "all"},
 	}, nil
@@ -66,9 +66,9 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 		case c.Committed == nil:
 			effect = text("the group had no offset here")
 		case c.New < *c.Committed:
-			effect = badge("reads "+counted(*c.Committed-c.New, "record")+" again", "note")
+			effect = badge("goes back "+counted(*c.Committed-c.New, "offset"), "note")
 		case c.New > *c.Committed:
-			effect = badge("skips "+counted(c.New-*c.Committed, "record"), "warning")
+			effect = badge("skips "+counted(c.New-*c.Committed, "offset"), "warning")
 		case isShare:
 			effect = text("keeps its start offset")
 		}
@@ -91,10 +91,13 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 		committed[operate.TopicPartition{Topic: offset.Topic, Partition: offset.Partition}] = offset.Committed
 	}
 	c.basis = committed
-	if !strings.EqualFold(g.State, "empty") && g.State != "" {
-		c.notes = []string{"The group has members. Stop them first, or the reset is refused."}
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+	if err := v.cluster.CheckReset(ctx, group); err != nil {
+		return nil, refusalWithPreview{err, t}
+	}
+	return c, nil
 }
 
 // withOffsets returns a group with only those of its partitions in which it has an offset.
@@ -123,9 +126,9 @@ func planDeleteOffsets(ctx context.Context, v *visit, form url.Values) (*change,
 	if err != nil {
 		return nil, err
 	}
-	head, setting, obstacle := "#Committed", "their auto.offset.reset", "Stop those that subscribe to the topic first, or the change is refused."
+	head, setting := "#Committed", "their auto.offset.reset"
 	if d.Type == operate.ShareGroup {
-		head, setting, obstacle = "#Start", "its share.auto.offset.reset", "Stop them first, or the change is refused."
+		head, setting = "#Start", "its share.auto.offset.reset"
 	}
 	t := newTable("", "Topic", "#Partition", head, "#Lag")
 	committed := map[int32]int64{}
@@ -148,10 +151,7 @@ func planDeleteOffsets(ctx context.Context, v *visit, form url.Values) (*change,
 	if len(t.Rows) == len(d.Offsets) && len(d.Members) == 0 { // a coordinator may delete a group that has nothing left
 		c.next = "/groups"
 	}
-	if len(d.Members) > 0 {
-		c.notes = []string{"The group has members. " + obstacle}
-	}
-	return c, nil
+	return c, d.CheckOffsetDeletion(topic)
 }
 
 func planKick(ctx context.Context, v *visit, _ url.Values) (*change, error) {
@@ -180,6 +180,10 @@ func planKick(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 
 func planDeleteGroup(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	g, err := v.findGroup(ctx, v.param("group"))
+	if err != nil {
+		return nil, err
+	}
+	d, err := v.cluster.DescribeMembers(ctx, g)
 	summary := "The group will be deleted with its offsets. If its consumers come back, they begin where their auto.offset.reset says."
 	if g.Type == operate.ShareGroup {
 		summary = "The group will be deleted with the state of its records; its settings and dead letters stay. If its consumers come back, they begin where its share.auto.offset.reset says."
@@ -190,5 +194,5 @@ func planDeleteGroup(ctx context.Context, v *visit, _ url.Values) (*change, erro
 			answers, err := v.cluster.DeleteGroups(ctx, g.Group)
 			return cmp.Or(err, answers[g.Group])
 		},
-	}, err
+	}, cmp.Or(err, d.CheckDeletion())
 }

@@ -44,7 +44,7 @@ func TestASkipIsAppliedOnlyToTheReviewedRecord(t *testing.T) {
 	viewer.lack(viewer.wantText(viewer.review(link, skip), http.StatusUnprocessableEntity, "read topic pay"), "poison")
 
 	w.join(hostileGroup, "pay")
-	u.wantText(u.do("/apply", applyForm(review("the group has 1 member"), hostileGroup)), http.StatusUnprocessableEntity, "group kick")
+	u.wantText(u.review(link, skip), http.StatusUnprocessableEntity, "group kick", "poison"+hostile)
 	w.wantCommitted(hostileGroup, "pay", 0)
 }
 
@@ -60,7 +60,7 @@ func TestOffsetsAreShiftedAndDeletedByTopic(t *testing.T) {
 	link := u.linkOf(reset)
 	u.wantText(u.do(link, values("shift", "0")), http.StatusUnprocessableEntity, "other than 0")
 	u.wantText(u.do(link, values("shift", "1", "to", "end")), http.StatusUnprocessableEntity, "either a position or a shift")
-	review := u.wantText(u.do(link, values("shift", "-2", "topic", "pay")), http.StatusOK, "reads 2 records again", "--topic pay --shift -2 --yes")
+	review := u.wantText(u.do(link, values("shift", "-2", "topic", "pay")), http.StatusOK, "goes back 2 offsets", "--topic pay --shift -2 --yes")
 	u.wantText(u.do("/apply", applyForm(review, "g")), http.StatusOK, "were reset")
 	w.wantCommitted("g", "pay", 1)
 

@@ -44,9 +44,8 @@ func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	warnings := plan.Warnings()
-	if plan.Members > 0 {
-		warnings = append(warnings, operate.MembersWarning(group, plan.Members))
+	if err := plan.CheckMembers(); err != nil {
+		return nil, refusalWithPreview{err, skippedRecord(plan)}
 	}
 	record := operate.RecordPlace{Topic: plan.Topic, Partition: plan.Partition, Offset: plan.Offset}
 	arguments, flags := plan.CommandLine()
@@ -56,7 +55,7 @@ func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	}
 	c := &change{
 		summary: "The group will skip record " + record.String() + ", which stays in the topic. " + effect,
-		preview: skippedRecord(plan), notes: warningNotes(warnings), button: "Skip record", confirm: group, topics: []string{plan.Topic},
+		preview: skippedRecord(plan), notes: warningNotes(plan.Warnings()), button: "Skip record", confirm: group, topics: []string{plan.Topic},
 		Done: "Record " + record.String() + " was skipped.", next: groupCell(group).URL, Command: v.command("group skip", arguments, flags...),
 		apply: func(ctx context.Context) error { return v.cluster.SkipRecord(ctx, plan) },
 	}

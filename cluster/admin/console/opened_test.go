@@ -80,7 +80,7 @@ func TestBrowserOpensRowsAndCopiesFromThem(t *testing.T) {
 		b.open("/change/trim?topic=t")
 		b.want("without a zone is in Asia/Tokyo")
 		b.submit("#change form", values("until", text))
-		b.want("1 record will be permanently deleted", "+09:00")
+		b.want("at 1 offset will be permanently deleted", "+09:00")
 	}
 	b.open("/topics/t/records?from=2026-01-02")
 	b.await(`document.querySelector("[name=from]").value == "2026-01-02 00:00Z"`)

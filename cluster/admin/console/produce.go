@@ -11,15 +11,18 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
 	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/scan"
+	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -85,6 +88,12 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record, flags []string) 
 	if int(r.Partition) >= len(t.Partitions) {
 		return nil, fmt.Errorf("there is no partition %d; %s has 0 to %d", r.Partition, t.Topic, len(t.Partitions)-1)
 	}
+	if t.IsInternal {
+		return nil, fmt.Errorf("the brokers keep their own data in topic %s, and take no records for it", t.Topic)
+	}
+	if err := v.checkWrite(ctx, r); err != nil {
+		return nil, err
+	}
 	c := &change{summary: "This record will be written to " + r.Topic + ".", preview: newTable("", "Key", "Value", "Headers", "Partition"), button: "Write"}
 	key, value, partition := newSnippet(r.Key, 120), newSnippet(r.Value, 300), "by the key"
 	if r.Partition >= 0 {
@@ -111,6 +120,29 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record, flags []string) 
 	return c, err
 }
 
+// checkWrite returns why the brokers would refuse a record, as far as the topic's settings show it. A user who
+// may not read those gets the broker's reason after the confirmation.
+func (s *session) checkWrite(ctx context.Context, r *kgo.Record) error {
+	if err := s.cluster.CheckWritable(ctx, r.Topic); err != nil {
+		return err
+	}
+	settings, _ := s.cluster.Settings(ctx, topicResource(r.Topic)) // empty after an error
+	isCompacted := slices.ContainsFunc(settings, func(s operate.Setting) bool {
+		return s.Name == "cleanup.policy" && s.Value != nil && strings.Contains(*s.Value, "compact")
+	})
+	if isCompacted && r.Key == nil {
+		return fmt.Errorf("topic %s is compacted (cleanup.policy=compact), so each record needs a key", r.Topic)
+	}
+	for _, p := range []recordPart{keyPart, valuePart} {
+		_, level := validationOf(ownSettings(settings), p.name)
+		id, guid := p.withSchemaHeader(r).SchemaID()
+		if validationEffects[level] != "" && !strings.HasPrefix(level, "count-") && *p.of(r) != nil && id == 0 && guid == "" {
+			return fmt.Errorf("topic %s validates its records. The %s is not valid: %w. Encode it with the topic's schema", r.Topic, p.name, schema.ErrNoID)
+		}
+	}
+	return producing.FindLimit(ctx, s.kafka, r.Topic).Check("the record", r)
+}
+
 // writeBasis returns the basis of the change for a record. Its notes are not part of that, since they depend on
 // the topic's newest keys. The outcome is that of the record's original, if it has one.
 func writeBasis(c *change, r *kgo.Record, partitioner records.Partitioner, outcome scan.Outcome) any {
@@ -128,7 +160,15 @@ func writeBasis(c *change, r *kgo.Record, partitioner records.Partitioner, outco
 func (s *session) write(ctx context.Context, c *change, r *kgo.Record, partitioner records.Partitioner) error {
 	limit := producing.FindLimit(ctx, s.kafka, r.Topic)
 	limit.LeaveToBroker()
-	options := append(producing.WatchResponses(s.kafka, limit.NoteResponse), limit.Option(), kgo.RecordDeliveryTimeout(15*time.Second), kgo.RecordPartitioner(partitioner))
+	var reason atomic.Pointer[string] // the client library passes on only the code
+	noteReason := func(response *kmsg.ProduceResponse) {
+		for _, t := range response.Topics {
+			for _, p := range t.Partitions {
+				reason.Store(new(producing.InvalidRecordReason(&p)))
+			}
+		}
+	}
+	options := append(producing.WatchResponses(s.kafka, limit.NoteResponse, noteReason), limit.Option(), kgo.RecordDeliveryTimeout(15*time.Second), kgo.RecordPartitioner(partitioner))
 	client, err := kgo.NewClient(slices.Concat(s.options, options)...)
 	if err != nil {
 		return err
@@ -146,6 +186,9 @@ func (s *session) write(ctx context.Context, c *change, r *kgo.Record, partition
 	}
 	if err == nil {
 		c.Done, c.next = fmt.Sprintf("The record was written to partition %d, at offset %d.", r.Partition, r.Offset), recordURL("record", r.Topic, r.Partition, r.Offset)
+	}
+	if text := reason.Load(); text != nil && *text != "" {
+		return operate.WrapAnswer("write to "+r.Topic, err, *text)
 	}
 	return s.cluster.ExplainRefusedWrite(ctx, r.Topic, operate.WrapError("write to "+r.Topic, limit.Explain("the record", r, err)))
 }

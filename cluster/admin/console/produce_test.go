@@ -15,8 +15,8 @@ func TestARefusedWriteNamesTheMirror(t *testing.T) {
 	t.Parallel()
 	w, u := startSingleNode(t)
 	w.startMirror()
-	review := u.do("/change/produce?topic=copied", values("value", "v"))
-	u.wantText(u.do("/apply", applyForm(review, "")), http.StatusUnprocessableEntity, "read-only copy that mirror old keeps")
+	u.refuses("produce?topic=copied", "read-only copy that mirror old keeps", "value", "v")
+	u.refuses("trim?topic=copied", "read-only copy that mirror old keeps", "until", "end")
 }
 
 // Of 12 partitions, the key "hello" has 9 with murmur2, 10 with crc32, and 3 with fnv1a.
@@ -58,15 +58,12 @@ func TestATooLargeRecordIsRefusedWithItsSizeAndTheLimit(t *testing.T) {
 	w.addUser("producer", "write topic t")
 	// The console compresses records, so the value has no repetition.
 	form := values("value", "The quick brown fox jumps over a lazy dog, 0123456789")
-	write := func(u *user, texts ...string) {
-		t.Helper()
-		u.wantText(u.do("/apply", applyForm(u.do("/change/produce?topic=t", form), "")), http.StatusUnprocessableEntity, texts...)
-	}
 	const size, command = "a size of 53 B", "kraftgo config set topic t max.message.bytes=1MiB"
-	write(w.logIn("admin", w.password), size, "The limit is 100 B: max.message.bytes of topic t", command)
-	write(w.logIn("producer", userPassword), size, "this user may not read", "value of 100", command)
+	u, producer := w.logIn("admin", w.password), w.logIn("producer", userPassword)
+	u.wantText(u.do("/change/produce?topic=t", form), http.StatusUnprocessableEntity, size, "The limit is 100 B: max.message.bytes of topic t", command)
+	producer.confirm(producer.do("/change/produce?topic=t", form), "", http.StatusUnprocessableEntity, size, "this user may not read", "value of 100", command)
+	u.confirm(u.plan("produce?topic=t", "value", strings.Repeat("x", 200)), "", http.StatusOK, "was written")
 
-	u := w.logIn("admin", w.password)
 	u.wantText(u.do("/change/produce?topic=t", values("value", strings.Repeat("x", 1<<20))), http.StatusRequestEntityTooLarge,
 		"has 1025 KiB", "the console's own limit", "kraftgo produce t --input whole")
 }

@@ -167,21 +167,33 @@ var validationEffects = map[string]string{
 	"count-strict": "counts, but accepts, %s that name no schema of %s, or do not fit it or its formats",
 }
 
-// describeValidation says what a topic with some settings checks, or returns "".
-func describeValidation(settings []operate.Setting) string {
+// ownSettings returns the values that are no defaults, by name.
+func ownSettings(settings []operate.Setting) map[string]string {
 	given := map[string]string{}
 	for _, s := range settings {
 		if s.Value != nil && s.Source != "default" {
 			given[s.Name] = *s.Value
 		}
 	}
+	return given
+}
+
+// validationOf returns the setting that decides how a topic checks its keys or values, and a key of validationEffects.
+func validationOf(given map[string]string, part string) (setting, level string) {
+	setting = "schema.validation." + part
+	if other := "confluent." + part + ".schema.validation"; given[setting] == "" && strings.EqualFold(given[other], "true") {
+		return other, "id"
+	}
+	return setting, given[setting]
+}
+
+// describeValidation says what a topic with some settings checks, or returns "".
+func describeValidation(settings []operate.Setting) string {
+	given := ownSettings(settings)
 	var sentences []string
 	for _, part := range []string{"key", "value"} {
-		setting, subject := "schema.validation."+part, "its subject"
-		effect := validationEffects[given[setting]]
-		if other := "confluent." + part + ".schema.validation"; given[setting] == "" && strings.EqualFold(given[other], "true") {
-			setting, effect = other, validationEffects["id"]
-		}
+		setting, level := validationOf(given, part)
+		effect, subject := validationEffects[level], "its subject"
 		if strings.HasSuffix(given["confluent."+part+".subject.name.strategy"], "RecordNameStrategy") {
 			subject = "the subject with their record's name"
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
@@ -84,7 +85,15 @@ func (v *visit) users(ctx context.Context) (*content, error) {
 	t.complete = func(_ context.Context, rows [][]cell) {
 		for _, row := range rows {
 			name := row[0].Text
-			row[2] = links(link{Text: "Grant", URL: changeURL("grant", "who", name)}, link{Text: "Password", URL: changeURL("set-password", "user", name)}, link{"Remove", changeURL("remove-user", "user", name), "danger"})
+			// In the form, a name such as Group:ops would be another principal.
+			who := name
+			if principal := auth.User(name).String(); syntax.PrincipalOf(name) != principal {
+				who = principal
+			}
+			row[2] = links(link{Text: "Grant", URL: changeURL("grant", "who", who)}, link{Text: "Password", URL: changeURL("set-password", "user", name)}, link{"Remove", changeURL("remove-user", "user", name), "danger"})
+			if name == "*" { // other tools can add this user, for whom there can be no ACL
+				row[2].Links = row[2].Links[1:]
+			}
 		}
 	}
 	return &content{Table: t}, err

@@ -248,7 +248,7 @@ func quotaFields(context.Context, *visit) ([]field, error) {
 	return fields, nil
 }
 
-func planQuota(_ context.Context, v *visit, form url.Values) (*change, error) {
+func planQuota(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	entity, values := operate.QuotaEntity{}, map[string]float64{}
 	for key, name := range entityFlags {
 		switch text := strings.TrimSpace(form.Get(name)); text {
@@ -279,7 +279,7 @@ func planQuota(_ context.Context, v *visit, form url.Values) (*change, error) {
 		summary: fmt.Sprintf("The limits of %s will be: %s. Its other limits stay.", entity, formatQuotas(values)), button: "Set quota", Done: "The quota was set.", next: "/security",
 		notes:   warningNotes(syntax.QuotaWarnings(entity)),
 		Command: v.command("quota set", nil, flags...), apply: func(ctx context.Context) error { return v.cluster.SetQuotas(ctx, entity, values) },
-	}, nil
+	}, v.cluster.CheckQuotas(ctx, entity, values)
 }
 
 func planRemoveQuota(ctx context.Context, v *visit, _ url.Values) (*change, error) {

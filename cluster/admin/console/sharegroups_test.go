@@ -24,7 +24,7 @@ func TestShareGroupsAreShownResetAndDeleted(t *testing.T) {
 	}
 
 	reset := action{kind: "reset", page: page, form: values("to", "start")}
-	review := u.wantText(u.review(u.linkOf(reset), reset), http.StatusOK, "redelivered", "jobs 0 1 0 reads 1 record again")
+	review := u.wantText(u.review(u.linkOf(reset), reset), http.StatusOK, "redelivered", "jobs 0 1 0 goes back 1 offset")
 	u.wantText(u.do("/apply", applyForm(review, hostileShare)), http.StatusOK, "were reset")
 	u.want(page, "Waiting 3 ")
 

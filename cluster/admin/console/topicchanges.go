@@ -19,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 const settingsHint = "One NAME=VALUE on each line. Times and sizes may have units, as in retention.ms=7d."
@@ -134,12 +135,16 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 	var changes []operate.SettingChange
 	var flags []string
 	var checked []kadm.AlterConfig
+	defaultOf := v.cluster.TopicDefaults(ctx)
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(wanted)), maps.Keys(shown))))) {
 		now, after := unknown, cell{Text: "the default", Tone: "muted"}
 		change := wanted[key]
 		change.Name = key
 		switch value := change.Value; {
 		case value == nil:
+			if inherited := defaultOf(key); inherited != operate.UnknownValue {
+				after = cell{Text: inherited, Tone: "mono"}
+			}
 			flags = append(flags, flag("delete-config", key))
 		case shown[key].Value == nil || *shown[key].Value != *value:
 			after, flags = cell{Text: *value, Tone: "mono"}, append(flags, flag("config", key+"="+change.Text()))
@@ -149,13 +154,13 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 		if i := slices.IndexFunc(settings, func(s operate.Setting) bool { return s.Name == key && s.Value != nil }); i >= 0 {
 			now = cell{Text: *settings[i].Value, Tone: "mono"}
 		}
-		if key == "cleanup.policy" || operate.DeletesMore(key, now.Text, strings.ToLower(after.Text), operate.UnknownValue) {
-			c.confirm = name
-		}
 		for _, value := range []*cell{&now, &after} {
 			if readable := readableValue(key, value.Text); readable != "" {
 				value.Text += " (" + readable + ")"
 			}
+		}
+		if change.Value == nil && after.Tone == "mono" {
+			after.Text += ", the default"
 		}
 		if checked = append(checked, kadm.AlterConfig{Name: key, Value: change.Value}); change.Value == nil {
 			checked[len(checked)-1].Op = kadm.DeleteConfig
@@ -169,7 +174,8 @@ func planAlterTopic(ctx context.Context, v *visit, form url.Values) (*change, er
 	if err := v.cluster.CheckUnits(ctx, topicResource(name), changes...); err != nil {
 		return nil, err
 	}
-	if c.confirm != "" {
+	if len(v.cluster.SettingLosses(ctx, topicResource(name), changes...)) > 0 {
+		c.confirm = name
 		c.notes = []string{"With these settings the brokers may delete records at once, which cannot be put back into the topic." + v.copyAdvice(ctx, name)}
 	}
 	c.notes = append(c.notes, warningNotes(v.cluster.SettingWarnings(ctx, kmsg.ConfigResourceTypeTopic, changes...))...)
@@ -246,7 +252,7 @@ func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
 		return nil, err
 	}
 	steps, err := v.cluster.PlanTrim(ctx, name, until, partitions)
-	t, sum := newTable("", "#Partition", "#First offset now", "#Afterwards", "#Records deleted"), int64(0)
+	t, sum := newTable("", "#Partition", "#First offset now", "#Afterwards", "#Offsets"), int64(0)
 	for _, s := range steps {
 		t.add(plainNumber(s.Partition), plainNumber(s.Start), plainNumber(s.New), count(s.New-s.Start))
 		sum += s.New - s.Start
@@ -255,8 +261,8 @@ func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
 		return &change{summary: "No record is before that position."}, err
 	}
 	return &change{
-		summary: counted(sum, "record") + " will be permanently deleted from the topic." + v.copyAdvice(ctx, name), preview: t,
-		button: "Delete records", confirm: name, Done: "The topic was trimmed by " + counted(sum, "record") + ".", next: topicURL(name),
+		summary: "The records at " + counted(sum, "offset") + " will be permanently deleted. Compaction and transactions leave offsets without a record." + v.copyAdvice(ctx, name), preview: t,
+		button: "Delete records", confirm: name, Done: "The topic was trimmed by " + counted(sum, "offset") + ".", next: topicURL(name),
 		Command: v.command("topic trim", []string{name}, append(flags, flag("until", word), "--yes")...),
 		apply:   func(ctx context.Context) error { return v.cluster.Trim(ctx, steps) },
 		basis:   len(steps), // the reviewed offsets are applied, wherever the end or a time ago is by then
@@ -276,10 +282,11 @@ func planDeleteTopic(ctx context.Context, v *visit, _ url.Values) (*change, erro
 		return nil, err
 	}
 	f, err := v.figures(ctx, t.Topic)
-	records, _, _ := f.sum(t.Partitions.Sorted()...)
+	span, _, _ := f.sum(t.Partitions.Sorted()...)
 	c := &change{button: "Delete topic", confirm: t.Topic, Done: "Topic " + t.Topic + " was deleted.", next: "/topics", Command: v.command("topic delete", []string{t.Topic})}
 	backup := v.protectionOf(ctx, t.Topic)
-	backup.describeDeletion(c, fmt.Sprintf("its %s, its records (%s) and the offsets of its groups", counted(len(t.Partitions), "partition"), records.Text))
+	backup.describeDeletion(c, fmt.Sprintf("its %s, its records (which span %s %s) and the offsets of its groups",
+		counted(len(t.Partitions), "partition"), span.Text, plural.Noun(int64(span.number), "offset")))
 	c.basis = []any{len(t.Partitions), backup.isCovered, len(c.notes)}
 	c.apply = func(ctx context.Context) error {
 		answers, err := v.cluster.DeleteTopics(ctx, t.Topic)

@@ -4,18 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
-	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
-
-const maxMarks = 100
-
-var markName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._-]{0,63}$`)
 
 // order asks the controller for a point now.
 type order struct {
@@ -51,10 +45,8 @@ func (o *order) check(parent *bucket.Point) error {
 	case o == nil:
 	case o.unmark != "" && !has(o.unmark):
 		return fmt.Errorf("there is no mark %q: 'kraftgo bucket status' shows the marks", o.unmark)
-	case has(o.mark):
-		return fmt.Errorf("the mark %s exists: choose another name, or remove it with 'kraftgo bucket unmark %s'", o.mark, escape.Argument(o.mark))
-	case o.mark != "" && len(parent.Marks) >= maxMarks:
-		return fmt.Errorf("a backup has at most %d marks: remove one with 'kraftgo bucket unmark'", maxMarks)
+	case o.mark != "":
+		return backupstatus.CheckNewMark(o.mark, has(o.mark), len(parent.Marks))
 	}
 	return nil
 }

@@ -75,8 +75,8 @@ func (s *Service) change(ctx context.Context, q *backupstatus.Request, by Caller
 		point, err := s.orderPoint(ctx, &order{})
 		return backupstatus.Response{Point: new(describePoint(point))}, err
 	case backupstatus.ActionMark, backupstatus.ActionUnmark:
-		if !markName.MatchString(q.Name) {
-			return a, fmt.Errorf("%.80q is no name for a mark: want a letter, and then at most 63 letters, digits, dots, dashes or underscores", q.Name)
+		if err := backupstatus.CheckMarkName(q.Name); err != nil {
+			return a, err
 		}
 		if q.Action == backupstatus.ActionUnmark {
 			by.Audit("removal of a mark requested", "mark", q.Name)

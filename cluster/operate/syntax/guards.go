@@ -16,8 +16,11 @@ const (
 	MaxReplicas   = 1<<15 - 1
 )
 
-// CheckUserName refuses a principal in place of the name of a new user.
+// CheckUserName refuses a principal or the wildcard in place of the name of a new user.
 func CheckUserName(name string) error {
+	if name == "*" {
+		return errors.New("a user cannot have the name *, which stands for all users in an ACL; choose another name")
+	}
 	if bare, ok := strings.CutPrefix(name, "User:"); ok {
 		return fmt.Errorf("the name of a user has no User: before it; did you mean 'kraftgo user add %s'?", escape.Argument(bare))
 	}

@@ -47,7 +47,7 @@ func TestCommandsForConsumerGroups(t *testing.T) {
 	sh.Fails(t, 2, "rebalance.protocols lacks consumer", with("consume", "t", "--group", "h", "--group-protocol", "consumer", "--count", "1")...)
 	want(`g +consumer +Reconciling +2`, "", "group", "list")
 	sh.Fails(t, 2, "has members (2)", with("group", "reset", "g", "--topic", "t", "--to", "start", "--execute")...)
-	sh.Ends(t, 0, "", "group reset g --topic t --to start -b "+node.Client(), "warning: the group has 2 members", "'kraftgo group kick g --all'")
+	sh.Ends(t, 2, "", "group reset g --topic t --to start -b "+node.Client(), "COMMITTED", "has members (2)", "'kraftgo group kick g --all'")
 	sh.Fails(t, 2, "has no member nobody", with("group", "kick", "g", "slow", "nobody")...)
 	sh.Fails(t, 1, "either members or --all", with("group", "kick", "g")...)
 	want("^would remove member slow\n$", "", "group", "kick", "g", "slow-pod", "--dry-run")

@@ -174,7 +174,8 @@ func TestSkipWaitsForMembersAndKeepsItsRecord(t *testing.T) {
 		return skip
 	}
 	member, first := join()
-	q.Want("group skip GROUP", 0, "members 1", "warning: the group has 1 member")
+	q.Want("group skip GROUP", 2, "members 1", "only while it has no members")
+	q.Want("group skip GROUP --wait 1m", 0, "members 1", "warning: the group has 1 member")
 	q.Want("group skip GROUP TOPIC:0 --yes", 2, "'kraftgo group kick GROUP --all'", "--wait")
 	q.Want("group skip GROUP TOPIC:0 --yes --wait 1ms", 2, "no members")
 

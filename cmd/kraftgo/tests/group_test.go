@@ -31,6 +31,7 @@ func TestGroupCommands(t *testing.T) {
 	}
 	sh.Fails(t, 2, "has members", "group", "delete", "billing")
 	sh.Fails(t, 2, "has members", "group", "reset", "billing", "--topic", "t", "--to", "start", "--execute")
+	sh.Fails(t, 2, "has members", "group", "reset", "billing", "--topic", "t", "--to", "start", "--dry-run")
 	r.Signal(t, os.Interrupt)
 	r.WaitForExit(t, 0)
 

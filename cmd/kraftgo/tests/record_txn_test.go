@@ -1,8 +1,12 @@
 package tests
 
 import (
+	"bufio"
+	"io"
 	"os"
+	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -157,4 +161,46 @@ func TestATransactionThatCannotBeginTimesOut(t *testing.T) {
 	controller.Stop() // the topic for the state of transactions cannot be created now
 	sh.Fails(t, 2, "no coordinator was ready within 300ms", "produce", "t", "--transactional-id", "loader", "--timeout", "300ms")
 	controller.Start() // otherwise the other broker would wait for it when it stops
+}
+
+// While 'txn abort' waits for its answer, the producer may commit, and begin another transaction.
+func TestAbortSparesATransactionThatBeganAfterItsQuestion(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Must(t, "", "topic", "create", "t")
+	begin := func() *commandtest.RunningCommand {
+		producer := sh.Start(t, "produce", "t", "--transactional-id", "loader")
+		producer.Send(t, "one\n")
+		waitForOpenTransaction(t, sh, "loader")
+		return producer
+	}
+	commit := func(producer *commandtest.RunningCommand) {
+		producer.In.Close() //nolint:errcheck // the exit code shows a failure
+		producer.WaitForExit(t, 0)
+	}
+	first := begin()
+	testEnd, commandEnd := commandtest.OpenTerminal(t)
+	abort := exec.CommandContext(t.Context(), os.Args[0], "txn", "abort", "loader")
+	abort.Env, abort.Stdin, abort.Stderr = sh.ProcessVariables(), commandEnd, commandEnd
+	abort.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := abort.Start(); err != nil {
+		t.Fatal(err)
+	}
+	commandEnd.Close()
+	shown := bufio.NewReader(testEnd)
+	if question, err := shown.ReadString(':'); !strings.Contains(question, "Type the id") {
+		t.Fatalf("the terminal shows %q and %v, want the question", question, err)
+	}
+	commit(first)
+	second := begin()
+	if _, err := testEnd.WriteString("loader\n"); err != nil {
+		t.Fatal(err)
+	}
+	rest, _ := io.ReadAll(shown) // ends with an error when the command has closed the terminal
+	if err := abort.Wait(); err == nil || !strings.Contains(string(rest), "has begun another one") {
+		t.Errorf("the command ends with %v and %q, want a refusal", err, rest)
+	}
+	commit(second)
 }

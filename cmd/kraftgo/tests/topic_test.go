@@ -139,3 +139,14 @@ func TestGrowingACompactedTopicWithRecordsNeedsForce(t *testing.T) {
 	q.Want("apply "+file, 2, "topic TOPIC is compacted", "--force")
 	q.Must("apply --force " + file)
 }
+
+func TestTheDryRunOfATrimRefusesACompactedTopic(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Must(t, "", "topic", "create", "t", "--config", "cleanup.policy=compact")
+	sh.Must(t, "v\n", "produce", "t", "--key", "k")
+	for _, flag := range []string{"--dry-run", "--yes"} {
+		sh.Fails(t, 2, "topic t cannot be trimmed: it is only compacted", "topic", "trim", "t", "--until", "end", flag)
+	}
+}

@@ -24,6 +24,8 @@ func (p *parser) parseUser(n *yaml.Node) {
 	u := user{at: p.at(n), passwordAt: p.at(n), name: name, isDeleted: p.isDeleted(fields), iterations: map[string]int32{}}
 	if strings.HasPrefix(name, "User:") {
 		p.fail(u.at, "the name of a user has no User: before it")
+	} else if err := syntax.CheckUserName(name); err != nil && !u.isDeleted {
+		p.fail(u.at, "%v", err)
 	}
 	switch file, variable := fields["passwordFile"], fields["passwordVariable"]; {
 	case file != nil && variable != nil:

@@ -66,8 +66,6 @@ func groupReset(c *cli.Context) error {
 			if err := apply(s.Ctx, groups[0], changes); err != nil {
 				return err
 			}
-		} else if members, _ := s.Cluster.FindMembers(s.Ctx, groups[0]); len(members) > 0 { // a new group is an error there
-			output.PrintNote(c, "warning: %s", operate.MembersWarning(groups[0], len(members)))
 		}
 		err = output.PrintData(c, changes, func(t *output.Table) {
 			t.AddRow("TOPIC", "PARTITION", oldHead, "NEW")
@@ -75,10 +73,14 @@ func groupReset(c *cli.Context) error {
 				t.AddRow(m.Topic, m.Partition, output.NumberText(m.Committed), m.New)
 			}
 		})
-		if err == nil && !c.Bool("execute") {
-			fmt.Fprintln(c.App.ErrWriter, "nothing was changed; --yes sets the new offsets")
+		if err != nil || c.Bool("execute") {
+			return err
 		}
-		return err
+		if err := s.Cluster.CheckReset(s.Ctx, groups[0]); err != nil {
+			return err
+		}
+		fmt.Fprintln(c.App.ErrWriter, "nothing was changed; --yes sets the new offsets")
+		return nil
 	})
 }
 

@@ -171,7 +171,10 @@ func groupSkip(c *cli.Context) error {
 			output.PrintNote(c, "note: if the consumer's error names another offset, give it with --offset")
 		}
 		output.PrintNote(c, "nothing was changed; to skip this record, run: %s", command)
-		return nil
+		if c.IsSet("wait") { // the skip would wait for the members to leave
+			return nil
+		}
+		return plan.CheckMembers()
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
@@ -32,16 +33,13 @@ func (w *refusalWatcher) noteResponse(response *kmsg.ProduceResponse) {
 	defer w.mu.Unlock()
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
-			if w.message != "" || p.ErrorCode != kerr.InvalidRecord.Code || p.ErrorMessage == nil {
+			reason := producing.InvalidRecordReason(&p)
+			if w.message != "" || reason == "" {
 				continue
 			}
-			w.message, w.partition, w.index = *p.ErrorMessage, p.Partition, -1
-			if len(p.ErrorRecords) == 0 {
-				continue
-			}
-			first := p.ErrorRecords[0]
-			if w.index = int(first.RelativeOffset); first.ErrorMessage != nil && !strings.Contains(w.message, *first.ErrorMessage) {
-				w.message += " " + *first.ErrorMessage
+			w.message, w.partition, w.index = reason, p.Partition, -1
+			if len(p.ErrorRecords) > 0 {
+				w.index = int(p.ErrorRecords[0].RelativeOffset)
 			}
 		}
 	}

@@ -116,9 +116,9 @@ func (g *groupsCall) resetGroup(name string) (changes []operate.OffsetChange, er
 		changes = append(changes, planned...)
 	}
 	if g.has("execute") {
-		err = g.Cluster.ResetOffsets(g.Ctx, name, changes)
+		return changes, g.Cluster.ResetOffsets(g.Ctx, name, changes)
 	}
-	return changes, err
+	return changes, g.Cluster.CheckReset(g.Ctx, name)
 }
 
 // checkShift refuses a shift that would leave out a chosen partition, as Kafka's tool does.

@@ -1,0 +1,128 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// This file looks up offsets for a change of some partitions. The other partitions of their topics
+// are not asked, so that one without a leader neither delays nor fails the change.
+
+// These stand in place of a time in ListOffsets.
+const timestampOfEnd, timestampOfStart = -1, -2
+
+// choosePartitions returns those partitions of some topics for which isChosen is true. It is an error if
+// one of them has no leader.
+func (c *Client) choosePartitions(ctx context.Context, topics []string, isChosen func(TopicPartition) bool) (kadm.TopicsSet, error) {
+	chosen := kadm.TopicsSet{}
+	if len(topics) == 0 {
+		return chosen, nil
+	}
+	m, err := c.admin.Metadata(ctx, topics...)
+	if err != nil {
+		return nil, WrapError("look up topics", err)
+	}
+	for _, t := range m.Topics.Sorted() {
+		if t.Err != nil {
+			return nil, WrapError("look up topic "+t.Topic, t.Err)
+		}
+		for _, p := range t.Partitions.Sorted() {
+			at := TopicPartition{t.Topic, p.Partition}
+			if !isChosen(at) {
+				continue
+			}
+			if p.Leader < 0 {
+				return nil, refuse("%w", &codeWithText{kerr.LeaderNotAvailable,
+					"partition " + at.String() + " has no leader, so its offsets are not known. Choose only other partitions, or see 'kraftgo cluster health'"})
+			}
+			chosen.Add(t.Topic, p.Partition)
+		}
+	}
+	return chosen, nil
+}
+
+// amongPartitions returns a choice of the partitions with some numbers, or of all if there are none.
+func amongPartitions(numbers []int32) func(TopicPartition) bool {
+	return func(at TopicPartition) bool { return len(numbers) == 0 || slices.Contains(numbers, at.Partition) }
+}
+
+// findChosenOffsets is [Client.FindOffsets] for some partitions. It returns the offsets of all of them, or an error.
+func (c *Client) findChosenOffsets(ctx context.Context, p Position, chosen kadm.TopicsSet) (PartitionOffsets, error) {
+	switch p.Kind {
+	case AtStart:
+		return c.listChosenOffsets(ctx, timestampOfStart, chosen)
+	case AtEnd:
+		return c.listChosenOffsets(ctx, timestampOfEnd, chosen)
+	}
+	// The ends come first: a record that arrives after the search for a time must not be passed.
+	ends, err := c.listChosenOffsets(ctx, timestampOfEnd, chosen)
+	if err != nil {
+		return nil, err
+	}
+	if p.Kind == AtOffset {
+		starts, err := c.listChosenOffsets(ctx, timestampOfStart, chosen)
+		return clampOffset(p.Value, starts, ends), err
+	}
+	found, err := c.listChosenOffsets(ctx, max(p.Value, 0), chosen)
+	for topic, partitions := range found {
+		for partition, offset := range partitions {
+			if offset < 0 { // no record is that new
+				partitions[partition] = ends[topic][partition]
+			}
+		}
+	}
+	return found, err
+}
+
+func (c *Client) listChosenOffsets(ctx context.Context, timestamp int64, chosen kadm.TopicsSet) (PartitionOffsets, error) {
+	out := PartitionOffsets{}
+	request := kmsg.NewPtrListOffsetsRequest()
+	for _, name := range slices.Sorted(maps.Keys(chosen)) {
+		out[name] = map[int32]int64{}
+		topic := kmsg.ListOffsetsRequestTopic{Topic: name}
+		for partition := range chosen[name] {
+			p := kmsg.NewListOffsetsRequestTopicPartition()
+			p.Partition, p.Timestamp = partition, timestamp
+			topic.Partitions = append(topic.Partitions, p)
+		}
+		request.Topics = append(request.Topics, topic)
+	}
+	if len(request.Topics) == 0 {
+		return out, nil
+	}
+	failures := map[TopicPartition]error{}
+	for _, shard := range c.kafka.RequestSharded(ctx, request) {
+		if shard.Err != nil {
+			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
+				for _, p := range t.Partitions {
+					failures[TopicPartition{t.Topic, p.Partition}] = shard.Err
+				}
+			}
+			continue
+		}
+		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode != 0 {
+					failures[TopicPartition{t.Topic, p.Partition}] = kerr.ErrorForCode(p.ErrorCode)
+				} else if _, isAsked := chosen[t.Topic][p.Partition]; isAsked {
+					out[t.Topic][p.Partition] = p.Offset
+				}
+			}
+		}
+	}
+	for _, t := range chosen.Sorted() {
+		for _, p := range t.Partitions {
+			at := TopicPartition{t.Topic, p}
+			if _, ok := out[t.Topic][p]; !ok {
+				return nil, WrapError("look up offsets of "+at.String(), cmp.Or[error](failures[at], kerr.UnknownTopicOrPartition))
+			}
+		}
+	}
+	return out, nil
+}
