@@ -34,7 +34,7 @@ type Broker struct {
 	Port               int32       `json:"port"`
 	Rack               string      `json:"rack,omitempty"`
 	State              BrokerState `json:"state"`
-	Cordoned           bool        `json:"cordoned"` // it gets no new replicas; always false for a fenced broker, which does not report it
+	Cordoned           bool        `json:"cordoned"` // it gets no new replicas; Apache Kafka does not report it of a broker that is down
 	Quorum             QuorumRole  `json:"quorum"`
 	Leads              int         `json:"leads"`   // number of partitions that the broker leads
 	ReplicaCount       int         `json:"holds"`   // number of its replicas
@@ -148,7 +148,7 @@ func (c *Client) Broker(ctx context.Context, id int32) (*Broker, error) {
 }
 
 // listBrokers returns a Survey with the brokers and topics, which any broker can report. The Survey
-// has no quorum, and the fields Unreachable and Cordoned of its brokers are not set.
+// has no quorum, Unreachable of its brokers is not set, and Cordoned only if kraftgo notes it.
 func (c *Client) listBrokers(ctx context.Context) (Survey, error) {
 	response, err := c.describeCluster(ctx)
 	if err != nil {
@@ -176,6 +176,22 @@ func (c *Client) describeCluster(ctx context.Context) (*kmsg.DescribeClusterResp
 	return response, WrapError(describingBrokers, err)
 }
 
+// AnsweringBrokers reports for each registered broker whether it is alive and answers. The metadata alone does
+// not show that: without a controller, it lists dead brokers as alive.
+func (c *Client) AnsweringBrokers(ctx context.Context) (map[int32]bool, error) {
+	response, err := c.describeCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := newSurvey(response, nil)
+	c.markUnreachable(ctx, s.Brokers)
+	out := map[int32]bool{}
+	for _, b := range s.Brokers {
+		out[b.ID] = s.answers(b.ID)
+	}
+	return out, nil
+}
+
 // newSurvey returns a Survey without the quorum, from the brokers in a response and the topics of
 // the cluster.
 func newSurvey(response *kmsg.DescribeClusterResponse, topics kadm.TopicDetails) Survey {
@@ -190,6 +206,7 @@ func newSurvey(response *kmsg.DescribeClusterResponse, topics kadm.TopicDetails)
 			b.State = StateFenced
 		}
 		b.SetAside = b.isAlive() && s.notes[b.ID].Slow != nil
+		b.Cordoned = s.notes[b.ID].Cordoned
 		byID[b.ID] = b
 		s.Brokers = append(s.Brokers, b)
 	}

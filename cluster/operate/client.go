@@ -2,6 +2,8 @@ package operate
 
 import (
 	"context"
+	"errors"
+	"net"
 	"sync"
 	"time"
 
@@ -45,14 +47,16 @@ func NewClient(client *kgo.Client) *Client {
 // request again if no response comes in time. The client library chooses the broker, and by itself
 // would wait 10 s for a broker that does not answer. Each attempt goes to another broker, and has
 // twice the time of the one before it, since a large cluster takes longer to answer.
+// It also calls request again if the library has given up after some brokers that are down.
 // Attempts may overlap, so each needs its own copy of the message.
 func requestAnyBroker[T any](ctx context.Context, request func(context.Context) (T, error)) (T, error) {
 	for timeout := responseTimeout; ; timeout *= 2 {
 		attempt, cancel := context.WithTimeout(ctx, timeout)
 		out, err := untilDone(attempt, request)
-		timedOut := err != nil && attempt.Err() != nil
+		_, isNetworkError := errors.AsType[*net.OpError](err)
+		isUnanswered := err != nil && attempt.Err() != nil || isNetworkError
 		cancel()
-		if !timedOut || ctx.Err() != nil || timeout > slowResponseTimeout {
+		if !isUnanswered || ctx.Err() != nil || timeout > slowResponseTimeout {
 			return out, err
 		}
 	}

@@ -57,11 +57,15 @@ func (v *visit) brokerSummary(ctx context.Context, b *operate.Broker) (*content,
 }
 
 func brokerState(b *operate.Broker) cell {
+	cordon := ""
+	if b.Cordoned {
+		cordon = ", cordoned"
+	}
 	switch {
 	case b.State == operate.StateFenced:
-		return badge("down", "critical")
+		return badge("down"+cordon, "critical")
 	case b.Unreachable:
-		return badge("no answer", "critical")
+		return badge("no answer"+cordon, "critical")
 	case b.Cordoned:
 		return badge("cordoned", "warning")
 	case b.SetAside:

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
@@ -44,20 +46,22 @@ func (v *visit) brokerList(ctx context.Context) (*content, error) {
 	call.Wait()
 	c := &content{Facts: traffic, Table: newTable("", "#Broker", "State", "Address", "Rack", "Quorum", "#Leaders", "#Replicas", "#Size", "Version", "")}
 	for _, b := range s.Brokers {
-		state, action := brokerState(b), link{Text: "Drain", URL: changeURL("drain", "broker", itoa(b.ID))}
-		switch {
-		case b.State == operate.StateFenced:
-		case b.Unreachable:
+		state, actions := brokerState(b), []link{{Text: "Drain", URL: changeURL("drain", "broker", itoa(b.ID))}}
+		if b.Unreachable {
 			c.Notes = append(c.Notes, fmt.Sprintf("Broker %d does not answer: %s", b.ID, b.UnreachableWhy))
-		case b.Cordoned:
-			action = link{Text: "Uncordon", URL: changeURL("uncordon", "broker", itoa(b.ID))}
+		}
+		if b.Cordoned && b.ReplicaCount == 0 {
+			actions = nil
+		}
+		if b.Cordoned {
+			actions = append(actions, link{Text: "Uncordon", URL: changeURL("uncordon", "broker", itoa(b.ID))})
 		}
 		role := text(string(b.Quorum))
 		if b.Quorum == operate.RoleLeader {
 			role = badge("controller", "note")
 		}
 		c.Table.add(brokerCell(b.ID), state, cell{Text: b.Address(), Tone: "mono"}, text(cmp.Or(b.Rack, "-")), role, count(b.Leads), count(b.ReplicaCount), optional(b.Bytes, size),
-			cell{Text: cmp.Or(b.Version, "-"), Tone: "muted"}, links(action))
+			cell{Text: cmp.Or(b.Version, "-"), Tone: "muted"}, links(actions...))
 	}
 	return c, nil
 }
@@ -100,7 +104,10 @@ func (v *visit) moves(ctx context.Context) (*content, error) {
 func (v *visit) disksOf(ctx context.Context, broker int32) (*content, error) {
 	dirs, err := v.cluster.LogDirs(ctx)
 	dirs = slices.DeleteFunc(dirs, func(d operate.LogDir) bool { return broker != operate.NoBroker && d.Broker != broker })
-	t := newTable("No broker has reported its disks. That needs permission to describe the cluster.", "#Broker", "Directory", "Disk used", "#Free", "#Topics")
+	t := newTable("No disks were reported. A broker that is down, or does not answer, reports none.", "#Broker", "Directory", "Disk used", "#Free", "#Topics")
+	if len(dirs) == 0 && lacksRight(v.needOnCluster(ctx, kmsg.ACLOperationDescribe)) {
+		t.Empty = "No broker has reported its disks. That needs permission to describe the cluster."
+	}
 	for _, d := range dirs {
 		used, free := unknown, unknown
 		switch {

@@ -42,6 +42,10 @@ func with[T any](get func(context.Context) (T, error), show func(context.Context
 }
 
 func (v *visit) summary(ctx context.Context, m kadm.Metadata) (*content, error) {
+	answers, err := v.cluster.AnsweringBrokers(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var topics, partitions int
 	var first string
 	state := replicaState{holders: map[int32]bool{}}
@@ -49,10 +53,18 @@ func (v *visit) summary(ctx context.Context, m kadm.Metadata) (*content, error) 
 		if partitions += len(t.Partitions); !t.IsInternal {
 			topics, first = topics+1, t.Topic
 		}
-		state.add(t)
+		state.add(withoutSilent(t, answers))
 	}
-	brokers := fact{Label: "Brokers", Value: itoa(len(m.Brokers)), Hint: "alive", URL: "/brokers"}
-	if down := len(state.holders) - len(slices.DeleteFunc(m.Brokers.NodeIDs(), func(id int32) bool { return !state.holders[id] })); down > 0 {
+	// Kafka before 4.0 does not list the brokers that are down, so those with replicas count too.
+	alive, all := 0, state.holders
+	for id, isAnswering := range answers {
+		all[id] = true
+		if isAnswering {
+			alive++
+		}
+	}
+	brokers := fact{Label: "Brokers", Value: itoa(alive), Hint: "alive", URL: "/brokers"}
+	if down := len(all) - alive; down > 0 {
 		brokers.Hint, brokers.Tone = fmt.Sprintf("alive, and %d down", down), "critical"
 	}
 	status := state.badge()
@@ -66,6 +78,29 @@ func (v *visit) summary(ctx context.Context, m kadm.Metadata) (*content, error) 
 		c.Steps = v.firstSteps(ctx, m.Topics[first])
 	}
 	return c, nil
+}
+
+// withoutSilent returns a topic in which brokers that do not answer neither lead nor are in sync. Only a
+// controller would record that, and there may be none.
+func withoutSilent(t kadm.TopicDetail, answers map[int32]bool) kadm.TopicDetail {
+	t.Partitions = maps.Clone(t.Partitions)
+	for number, p := range t.Partitions {
+		if !answers[p.Leader] {
+			p.Leader = -1
+		}
+		p.ISR = slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return !answers[id] })
+		t.Partitions[number] = p
+	}
+	return t
+}
+
+// dropSilent applies withoutSilent to some topics. After an error they stay as they are.
+func (s *session) dropSilent(ctx context.Context, topics kadm.TopicDetails) {
+	if answers, err := s.cluster.AnsweringBrokers(ctx); err == nil {
+		for name, t := range topics {
+			topics[name] = withoutSilent(t, answers)
+		}
+	}
 }
 
 // firstSteps returns what a user can do in a cluster with one topic, or with none if that has no name.

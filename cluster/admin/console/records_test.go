@@ -222,7 +222,7 @@ func TestASilentBrokerCostsOnlyItsPart(t *testing.T) {
 	var pages sync.WaitGroup
 	for path, texts := range map[string][]string{
 		"/":                 {"does not answer", "The figures of broker 2 are missing", "Records written per second"},
-		"/topics":           {"The offsets of broker 2 are missing", "t in sync 2 1 at least 10"},
+		"/topics":           {"The offsets of broker 2 are missing", "t 1 without leader 2 1 at least 10"},
 		"/topics/t/records": {"The records of 1 partition are missing", "xxxxxxxxx"},
 		"/groups":           {"The groups of broker 2 are missing", "classic Empty"},
 		"/brokers":          {"no answer", w.nodes[0].Dir()},

@@ -80,6 +80,9 @@ func (s *session) figures(ctx context.Context, name string) (f topicFigures, err
 	f.starts, f.ends, f.notes = s.bounds(ctx, f.Topics, false)
 	f.rates = s.watch.rates(f.ends, now)
 	call.Wait()
+	if len(f.notes) > 0 {
+		s.dropSilent(ctx, f.Topics)
+	}
 	return f, nil
 }
 

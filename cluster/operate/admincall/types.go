@@ -24,6 +24,7 @@ type BrokerNote struct {
 	Successor *int32    `json:"successor,omitempty"` // the new broker at its address
 	Slow      *SlowNote `json:"slow,omitempty"`      // it is set aside for being slow
 	Failure   string    `json:"failure,omitempty"`   // the error for which it has stopped
+	Cordoned  bool      `json:"cordoned,omitempty"`  // a broker that is down cannot say so itself
 	// ProbationLeftMs is for how much longer a broker that was slow must keep up before it leads again.
 	ProbationLeftMs int64 `json:"probationLeftMs,omitempty"`
 }

@@ -64,6 +64,7 @@ func brokerNotes(m *metadata.Image) string {
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		unreached := control.UnreachedNote(m, b)
 		n := admincall.BrokerNote{Broker: int32(b.Broker), Internal: b.Internal, Reason: unreached.Reason, Failure: control.FailureOf(m, b.Broker)}
+		n.Cordoned = control.Cordoned(m, b)
 		for _, id := range unreached.Callers {
 			n.Callers = append(n.Callers, int32(id))
 		}
@@ -76,7 +77,7 @@ func brokerNotes(m *metadata.Image) string {
 		if s, isOnProbation := control.ProbationOf(m, b.Broker); isOnProbation {
 			n.ProbationLeftMs = max(s.Probation().Milliseconds()-s.KeptUpMs, 1)
 		}
-		if len(n.Callers) > 0 || n.Successor != nil || n.Slow != nil || n.ProbationLeftMs > 0 || n.Failure != "" {
+		if len(n.Callers) > 0 || n.Successor != nil || n.Slow != nil || n.ProbationLeftMs > 0 || n.Failure != "" || n.Cordoned {
 			notes = append(notes, n)
 		}
 		return true
