@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
@@ -11,9 +12,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/scan"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // browse finds the next records of a page, in the order of their times, without reading much more than it shows.
@@ -182,6 +185,29 @@ func (b *browse) problem() (notes []string, _ error) {
 
 // cursor has an offset for some partitions.
 type cursor map[int32]int64
+
+// listPlace says where a list of records goes on.
+type listPlace struct {
+	position    cursor // where the last page or step has ended
+	after       cursor // where the last step of a tail has begun
+	topicID     string
+	isRecreated bool // since the last step of a tail, which begins again
+}
+
+// readListPlace returns the place in the URL. Its offsets are those of one topic, and mean nothing in a later one with its name.
+func (v *visit) readListPlace(t kadm.TopicDetail) (listPlace, error) {
+	position, positionErr := v.decodeCursor(v.param("cursor"))
+	after, afterErr := v.decodeCursor(v.param("after"))
+	at := listPlace{position: position, after: after, topicID: wire.TopicID(t.ID).String()}
+	at.isRecreated = v.param("id") != "" && v.param("id") != at.topicID
+	if at.isRecreated && len(position) > 0 {
+		return at, errors.New("the topic was deleted and created again since the last page; begin again with the Records tab")
+	}
+	if at.isRecreated {
+		clear(after)
+	}
+	return at, cmp.Or(positionErr, afterErr)
+}
 
 // maxCursorInURL keeps URLs well below the limits of servers and proxies.
 const maxCursorInURL = 2000

@@ -50,7 +50,7 @@ func TestRecordsAreFilteredAndShownByField(t *testing.T) {
 		{"0:60 0:61", "from", "2026-01-01 11:00", "until", "2026-01-01T12:02+01:00"},
 		{"0:1 0:0", "until", "2"},
 		{"0:299", "from", "299", "until", "2030-01-01"},
-		{"", "from", "9", "until", "5"},
+		{"", "from", "5", "until", "5"},
 	} {
 		query := withQuery("", c[1:]...)
 		if got := strings.Join(u.pageThrough(path+query), " "); got != c[0] {
@@ -76,6 +76,7 @@ func TestRecordsAreFilteredAndShownByField(t *testing.T) {
 		t.Errorf("the next step of a tail, %s, has other columns than the first", next)
 	}
 	for want, query := range map[string][]string{
+		"the range ends before it begins": {"from", "9", "until", "5"}, "swap From and Until": {"from", "200", "until", "2026-01-01 11:00"},
 		"where: at the end: want a value": {"where", "a ="}, "columns: at character 3": {"columns", "a b"}, "until: the position": {"until", "soon"},
 		"shows at most 16": {"columns", strings.Repeat("a,", 16) + "a"}, "may have 4096": {"where", strings.Repeat("a", 5000)},
 	} {

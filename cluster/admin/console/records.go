@@ -18,7 +18,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/cluster/operate/scan"
-	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 const (
@@ -37,6 +36,7 @@ type recordList struct {
 	Pages    []link
 	Search   string // the URL of a search's next step
 	Tail     string // that of a tail's
+	Gap      string // what a tail has left out between these rows and the earlier ones; "": nothing
 	Columns  []link // the fields in place of the value, each with the URL that hides it
 	Views    []link // to other columns
 	Query    string // of the list, for the rows that the script opens
@@ -47,6 +47,9 @@ type recordList struct {
 
 // ValueSpan returns how many columns the value of a row without cells takes.
 func (l *recordList) ValueSpan() int { return len(l.Columns) + 1 }
+
+// Span returns how many columns the list has.
+func (l *recordList) Span() int { return l.ValueSpan() + 6 }
 
 type recordRow struct {
 	Partition              int32
@@ -93,6 +96,8 @@ type recordQuery struct {
 // queryParams are the parameters of a recordQuery.
 var queryParams = []string{"from", "until", "partition", "key", "value", "header", "where", "keyas", "valueas", "committed"}
 
+var errBackwardRange = errors.New("the range ends before it begins; swap From and Until")
+
 func (v *visit) recordQuery() (q recordQuery, err error) {
 	if q.partitions, q.flags, err = parsePartition(v.param("partition")); err != nil {
 		return q, err
@@ -111,6 +116,9 @@ func (v *visit) recordQuery() (q recordQuery, err error) {
 			return q, fmt.Errorf("until: %w", err)
 		}
 		q.until, q.flags = &until, append(q.flags, flag("until", word))
+	}
+	if q.from != nil && q.until != nil && q.from.Kind == q.until.Kind && q.from.Value > q.until.Value {
+		return q, errBackwardRange
 	}
 	if q.filter.Where, err = fields.Parse(v.param("where")); err != nil {
 		return q, fmt.Errorf("where: %w", err)
@@ -252,6 +260,7 @@ func (s *session) ranges(ctx context.Context, t kadm.TopicDetail, q recordQuery)
 		notes = append(notes, failures...)
 	}
 	var missing []int32
+	hasBackward, hasForward := false, false
 	for _, p := range t.Partitions.Sorted() {
 		start, hasStart := starts.of(t.Topic, p.Partition)
 		end, hasEnd := ends.of(t.Topic, p.Partition)
@@ -259,11 +268,16 @@ func (s *session) ranges(ctx context.Context, t kadm.TopicDetail, q recordQuery)
 		until, hasUntil := untils.of(t.Topic, p.Partition)
 		if hasStart && hasEnd && hasFrom && hasUntil {
 			isStartMoved := q.from != nil && q.from.Kind == operate.AtOffset && (from < start || from > end)
-			end = min(max(until, start), end)
-			out = append(out, logRange{p, min(max(from, start), end), end, start, isStartMoved})
+			from, end = min(max(from, start), end), min(max(until, start), end)
+			hasBackward, hasForward = hasBackward || from > end, hasForward || from < end
+			out = append(out, logRange{p, min(from, end), end, start, isStartMoved})
 		} else {
 			missing = append(missing, p.Partition)
 		}
+	}
+	// From and Until may be of two kinds, such as an offset and a time.
+	if hasBackward && !hasForward && len(missing) == 0 && q.from.Kind != q.until.Kind {
+		return nil, nil, errBackwardRange
 	}
 	if len(missing) > 0 {
 		notes = append(notes, fmt.Sprintf("The records of %s are missing, since no leader answers: %s.", counted(len(missing), "partition"), operate.FormatIDs(missing[:min(len(missing), 20)])))
@@ -319,16 +333,17 @@ func outcomeNotes(o scan.Outcome) []string {
 
 var errBusy = errors.New("the console reads as many records as it may at a time; try again in a moment")
 
-// recordList reads a page. The parameter cursor says where the last page or step has ended, and the
-// parameter after where the last step of a tail has begun.
+// recordList reads a page, or a step of a search or a tail.
 func (v *visit) recordList(ctx context.Context, topic string) (*content, error) {
 	q, err := v.recordQuery()
-	position, cursorErr := v.decodeCursor(v.param("cursor"))
-	after, afterErr := v.decodeCursor(v.param("after"))
-	if err = cmp.Or(err, cursorErr, afterErr); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	t, err := v.topic(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	at, err := v.readListPlace(t)
 	if err != nil {
 		return nil, err
 	}
@@ -376,11 +391,11 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	}
 	var total int64
 	for _, r := range ranges {
-		low, high := max(r.start, after[r.Partition]), r.end
-		if at, ok := position[r.Partition]; ok && b.isBackward {
-			high = min(high, at)
+		low, high := max(r.start, at.after[r.Partition]), r.end
+		if offset, ok := at.position[r.Partition]; ok && b.isBackward {
+			high = min(high, offset)
 		} else if ok {
-			low = max(r.logStart, at) // not r.start, which has moved on if it is a time ago
+			low = max(r.logStart, offset) // not r.start, which has moved on if it is a time ago
 		}
 		b.addLane(r.Partition, r.Leader, low, high)
 		total += r.end - min(r.start, low)
@@ -405,28 +420,32 @@ func (v *visit) recordList(ctx context.Context, topic string) (*content, error) 
 	v.describeColumns(list, columns, b.isSearch)
 	v.describeOpening(list, columns)
 	if v.param("live") != "" && b.isBackward {
-		for i, l := range b.lanes {
-			if l.Err == nil {
-				after[l.Partition] = max(ranges[i].end, after[l.Partition])
-			}
-		}
-		v.describeTail(list, b, after)
+		v.describeTail(list, b, ranges, at)
 	} else {
-		v.describePage(list, b, position, total)
+		v.describePage(list, b, at, total)
 	}
 	list.Empty = survey.withHints(list.Empty)
 	return &content{Notes: notes, Records: list}, nil
 }
 
-func (v *visit) describeTail(list *recordList, b *browse, ends cursor) {
+func (v *visit) describeTail(list *recordList, b *browse, ranges []logRange, at listPlace) {
+	for i, l := range b.lanes {
+		if l.Err == nil {
+			at.after[l.Partition] = max(ranges[i].end, at.after[l.Partition])
+		}
+	}
 	list.Empty, list.Status = "Waiting for records.", "Live"
 	if left := b.left(); left > 0 && v.param("after") != "" {
-		list.Status = "Live; " + counted(left, "record") + " of the last second " + plural.Pick(left, "was", "were") + " skipped"
+		list.Gap = "The tail has skipped the records at " + counted(left, "offset") + " here, since it shows only the newest."
 	}
-	list.Tail = changeParams(v.r.URL, "after", v.encodeCursor(ends), "shown", list.shown, "seen", list.seen)
+	if at.isRecreated {
+		list.Gap = strings.TrimSpace(list.Gap + " The topic was deleted and created again here. The records below are those of the old topic.")
+	}
+	list.Tail = changeParams(v.r.URL, "after", v.encodeCursor(at.after), "id", at.topicID, "shown", list.shown, "seen", list.seen)
 }
 
-func (v *visit) describePage(list *recordList, b *browse, position cursor, total int64) {
+func (v *visit) describePage(list *recordList, b *browse, at listPlace, total int64) {
+	position := at.position
 	for _, l := range b.lanes {
 		if position[l.Partition] = l.low; b.isBackward {
 			position[l.Partition] = l.high
@@ -437,11 +456,11 @@ func (v *visit) describePage(list *recordList, b *browse, position cursor, total
 		list.Status, first.Text, more.Text = "Oldest first", "First", "Newer"
 	}
 	if v.param("cursor") != "" {
-		first.URL = changeParams(v.r.URL, "cursor", "", "shown", "")
+		first.URL = changeParams(v.r.URL, "cursor", "", "id", "", "shown", "")
 	}
 	left := b.left()
 	if left > 0 {
-		more.URL = changeParams(v.r.URL, "cursor", v.encodeCursor(position), "shown", list.shown, "seen", list.seen)
+		more.URL = changeParams(v.r.URL, "cursor", v.encodeCursor(position), "id", at.topicID, "shown", list.shown, "seen", list.seen)
 	}
 	if b.isSearch {
 		list.Status = fmt.Sprintf("Searched %s of %s", formatCount(total-left), counted(total, "record"))

@@ -174,7 +174,7 @@
     list.dataset[kind] = next.dataset[kind];
     const rows = findAll(next, "tbody tr");
     // The first step with rows chooses the columns.
-    const replaced = [".status", ".pages", ".empty", ...(find(list, "tbody tr") ? [] : ["thead", ".views"])];
+    const replaced = [".status", ".pages", ".more", ".empty", ...(find(list, "tbody tr") ? [] : ["thead", ".views"])];
     for (const selector of replaced) find(list, selector)?.replaceWith(find(next, selector) ?? "");
     find(list, ".empty")?.toggleAttribute("hidden", rows.length + findAll(list, "tbody tr").length > 0);
     return rows;
