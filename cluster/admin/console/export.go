@@ -5,13 +5,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -93,18 +91,25 @@ func (v *visit) planExport(ctx context.Context, topic string) (e export, err err
 	}
 	if e.offsets > maxExportedOffsets {
 		err = fmt.Errorf("the export would read %s, and the console reads at most %s; choose a later From or one partition, or run: %s",
-			counted(e.offsets, "record"), formatCount(maxExportedOffsets), v.exportCommand(ctx, e))
+			counted(e.offsets, "offset"), formatCount(maxExportedOffsets), cmp.Or(v.exportCommand(ctx, e), "kraftgo consume"))
 	}
 	return e, err
 }
 
+// exportCommand returns the command that finds the same records, or "" if there is none.
 func (v *visit) exportCommand(ctx context.Context, e export) string {
+	searchesData := e.filter.Key != nil || e.filter.Value != nil || len(e.filter.Where) > 0
+	if !e.formats.areGuessed() || searchesData && e.topic.IsInternal { // the command decodes neither
+		return ""
+	}
 	flags := slices.Clone(e.flags)
-	if len(e.filter.Where) > 0 {
-		version, _ := v.latestVersion(ctx, e.topic.Topic, valuePart) // zero after an error
-		if c := v.console.configured; version.Number != 0 && c != nil {
+	if searchesData {
+		flags = append(flags, "--guess")
+	}
+	if searchesData && v.hasSchemas(ctx, e) {
+		if c := v.console.configured; c != nil {
 			flags = append(flags, flag("registry", strings.ReplaceAll(c.String(), ", ", ",")))
-		} else if version.Number != 0 {
+		} else {
 			flags = append(flags, "--decode")
 		}
 	}
@@ -114,8 +119,39 @@ func (v *visit) exportCommand(ctx context.Context, e export) string {
 	return v.command("consume", []string{e.topic.Topic}, append(flags, "--format json")...)
 }
 
+// hasSchemas reports whether a topic has a subject, or its newest records have a schema of another subject.
+func (v *visit) hasSchemas(ctx context.Context, e export) (found bool) {
+	const maxPartitions, offsetsOfEach = 16, 10
+	for _, p := range []recordPart{keyPart, valuePart} {
+		if version, _ := v.latestVersion(ctx, e.topic.Topic, p); version.Number != 0 { // zero after an error
+			return true
+		}
+	}
+	if !v.console.reads.take(ctx) {
+		return false
+	}
+	defer v.console.reads.release()
+	d, release := v.takeDecoder(e.topic.Topic)
+	defer release()
+	visit := func(r *kgo.Record) bool {
+		found = found || d.decode(ctx, r) != recordSchemas{}
+		return !found
+	}
+	var spans []*scan.Span
+	for _, r := range e.ranges {
+		if from := max(r.start, r.end-offsetsOfEach); from < r.end && len(spans) < maxPartitions {
+			spans = append(spans, &scan.Span{Partition: r.Partition, Leader: r.Leader, Next: from, Floor: from, End: r.end, Limit: 64 << 10, Visit: visit})
+		}
+	}
+	v.newScanner(e.topic, false).Fetch(ctx, spans)
+	return found
+}
+
 func (v *visit) exportForm(ctx context.Context, topic string) (*content, error) {
 	e, err := v.planExport(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
 	f := &form{Action: v.r.URL.EscapedPath(), IsQuery: true, Button: "Download", Fields: []field{{Name: "format", Label: "Format", Options: []string{jsonLines, commaSeparated, decodedLines}}}}
 	for _, name := range queryParams {
 		hidden := field{Name: name, Kind: "hidden", Value: v.param(name)}
@@ -133,20 +169,16 @@ func (v *visit) exportForm(ctx context.Context, topic string) (*content, error) 
 		}
 		f.Fields, decoded = append(f.Fields, decode), "it has"
 	}
-	chosen := counted(e.offsets, "record")
+	chosen := "the records at " + counted(e.offsets, "offset")
 	if !e.filter.IsEmpty() {
-		chosen = "those of " + chosen + " that match your search"
-	}
-	command := ""
-	if e.formats.areGuessed() { // the command has no formats
-		command = v.exportCommand(ctx, e)
+		chosen += " that match your search"
 	}
 	return &content{
-		Text: fmt.Sprintf("The file gets %s, the oldest of each partition first. It may have 1 GiB, and take five minutes. JSON Lines has the exact bytes, "+
-			"and 'kraftgo produce --input json' reads it. CSV is for spreadsheets: %s an apostrophe before what would be a formula. "+
+		Text: fmt.Sprintf("The file gets %s, the oldest of each partition first. It may have 1 GiB, and take five minutes. Only JSON Lines is exact: it has the stored bytes, "+
+			"and 'kraftgo produce --input json' reads it. CSV is for spreadsheets: %s an apostrophe before what would be a formula, also after a semicolon, tab or line break within a value. "+
 			"Decoded JSON Lines has keys and values as the pages show them, for tools such as jq.", chosen, decoded),
-		Command: command, Form: f,
-	}, err
+		Command: v.exportCommand(ctx, e), Form: f,
+	}, nil
 }
 
 type countingWriter struct {
@@ -161,7 +193,7 @@ func (w *countingWriter) Write(b []byte) (int, error) {
 	return w.Writer.Write(b)
 }
 
-// searchDecoder returns the function that decodes a record before the filter of an export gets it. A program
+// searchDecoder returns the function that decodes a record before the filter of an export gets it, or nil. A program
 // that requests a plain export with none of where, keyas and valueas gets no guessed formats.
 func (v *visit) searchDecoder(ctx context.Context, d *decoder, e export, format string, usesSchemas bool) func(*kgo.Record) recordSchemas {
 	switch {
@@ -171,7 +203,25 @@ func (v *visit) searchDecoder(ctx context.Context, d *decoder, e export, format 
 	case usesSchemas:
 		return func(r *kgo.Record) recordSchemas { return d.decode(ctx, r) }
 	}
-	return func(*kgo.Record) recordSchemas { return recordSchemas{} }
+	return nil
+}
+
+// checkDecoded returns an error if a record may have failed the filter only because its key or value was not decoded.
+// A file must not seem complete without that record.
+func (e *export) checkDecoded(ctx context.Context, d *decoder, r *kgo.Record, names recordSchemas) error {
+	rest, part := e.filter, ""
+	if rest.Key != nil && e.isUndecoded(r, keyPart, names.key) {
+		rest.Key, part = nil, keyPart.name
+	}
+	if (rest.Value != nil || len(rest.Where) > 0) && e.isUndecoded(r, valuePart, names.value) {
+		rest.Value, rest.Where, part = nil, nil, valuePart.name
+	}
+	if part == "" || !rest.MatchesWithin(ctx, r) {
+		return nil
+	}
+	reason := cmp.Or(d.failure, d.doubt, errors.New("it seems to name a schema that the registry lacks, or that it does not fit"))
+	return fmt.Errorf("the search cannot read the %s at offset %d of partition %d: %w. Leave the record out with From or Until, or choose the format stored to search its bytes",
+		part, r.Offset, r.Partition, reason)
 }
 
 func (v *visit) writeExport(ctx context.Context, e export, format string, to io.Writer) (err error) {
@@ -192,15 +242,15 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 		}
 		key, value := r.Key, r.Value
 		d.failure = nil
-		names := decodeForSearch(r)
-		// The file must not seem complete without a record whose fields could not be read.
-		if len(e.filter.Where) > 0 && !errors.As(d.failure, new(formatError)) {
-			err = cmp.Or(err, d.failure)
-			if err == nil && d.doubt != nil && e.isUndecoded(r, valuePart, names.value) {
-				err = fmt.Errorf("the filter cannot read offset %d of partition %d: %w", r.Offset, r.Partition, d.doubt)
-			}
+		var names recordSchemas
+		if decodeForSearch != nil {
+			names = decodeForSearch(r)
 		}
-		if err = cmp.Or(err, ctx.Err()); err != nil || !e.filter.MatchesWithin(ctx, r) && !matchesAsStored(ctx, &e.filter, r, names, key, value) {
+		matches := e.filter.MatchesWithin(ctx, r) || matchesAsStored(ctx, &e.filter, r, names, key, value)
+		if !matches && decodeForSearch != nil {
+			err = cmp.Or(err, e.checkDecoded(ctx, d, r, names))
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil || !matches {
 			return err == nil
 		}
 		if format != decodedLines {
@@ -275,40 +325,4 @@ func decodedRecord(r *kgo.Record, storedKey, storedValue []byte, o scan.Outcome)
 		line.Value = r.Value
 	}
 	return decodedLine{line, o}
-}
-
-// csvRow returns a record for a spreadsheet. The last cell names the cells that are in base64.
-func csvRow(r *kgo.Record) string {
-	cells, encoded := []string{itoa(r.Partition), itoa(r.Offset), csvCell(r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z"))}, []string{}
-	for i, data := range [][]byte{r.Key, r.Value} {
-		text := string(data)
-		if !isText(data) {
-			text, encoded = base64.StdEncoding.EncodeToString(data), append(encoded, []string{"key", "value"}[i])
-		}
-		if cells = append(cells, csvCell(text)); data == nil {
-			cells[len(cells)-1] = ""
-		}
-	}
-	headers := ""
-	if len(r.Headers) > 0 {
-		headers = asJSON(jsonRecord(&kgo.Record{Headers: r.Headers}).Headers)
-	}
-	return strings.Join(append(cells, csvCell(headers), strings.Join(encoded, " ")), ",") + "\r\n"
-}
-
-var (
-	// formulaStart matches where a spreadsheet may begin a formula. One that expects semicolons or tabs splits
-	// a line there, and ignores quotes that do not begin a cell.
-	formulaStart = regexp.MustCompile(`(^|[;\t\r\n])([ "]*[=+@-])`)
-	plainDecimal = regexp.MustCompile(`^-\d+(\.\d+)?$`)
-)
-
-func csvCell(text string) string {
-	if strings.ContainsAny(text, "=+@-") && !plainDecimal.MatchString(text) {
-		text = formulaStart.ReplaceAllString(text, "$1'$2")
-	}
-	if text != "" && strings.ContainsAny(text[:1], "\t\r\n") {
-		text = "'" + text
-	}
-	return `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
 }

@@ -61,7 +61,7 @@ func TestRecordsAreFilteredAndShownByField(t *testing.T) {
 		}
 	}
 	u.see(withQuery(path, "from", "500"), "The offset is outside the log of 1 partition")
-	u.see(withQuery("/topics/t/export", "where", "a = 1", "until", "7"), `--until offset:7 --where "a = 1" --format json`)
+	u.see(withQuery("/topics/t/export", "where", "a = 1", "until", "7"), `--until offset:7 --where "a = 1" --guess --format json`)
 
 	page := u.see(path, "order-299 SHIPPED 99.5")
 	if got, want := columnsOf(page), "id time data.orderId data.status data.amount data.customer.id data.items"; got != want {

@@ -219,7 +219,7 @@ func (u *user) decodeRecords(outsider *user, order subjects.Version) {
 	u.lack(u.see(export+"CSV", "AAAAA"), "city")
 	u.see(export+"CSV&decode=1", `""city"":""Oslo""`)
 	u.lack(u.do(export+"JSON+Lines&value=city", nil), "offset")
-	u.lack(u.see(export+"JSON+Lines&value=city&decode=1", `"offset":0`), "city")
+	u.lack(u.see(export+"JSON+Lines&value=city&decode=1&until=2", `"offset":0`), "city")
 	if form := u.do("/topics/copies/export?value=city", nil); !strings.Contains(form.body, `name="decode" value="1" checked`) {
 		u.Errorf("the export of a search does not offer to decode as the search did: %s", form.text())
 	}

@@ -215,7 +215,7 @@ func (b *browser) browseRecords() {
 	b.want("key"+hostile, "value"+hostile, "name"+hostile, "header"+hostile)
 	b.open("/topics/orders/records")
 	b.follow("a", "Export")
-	b.want("gets 121 records")
+	b.want("gets the records at 121 offsets")
 	b.stopSearch()
 	b.open("/topics/orders/records?partition=1")
 	b.follow("a", "Live tail")
@@ -261,10 +261,8 @@ func (b *browser) stopSearch() {
 	b.check(err)
 }
 
-// The commands that the console shows have the effect of its buttons, and need no more rights.
-func TestShownCommandsDoTheSame(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
+// buildCommand returns a directory with the binary kraftgo.
+func buildCommand(t *testing.T) string {
 	dir := t.TempDir()
 	if built := os.Getenv("E2E_BINARY"); built != "" {
 		if err := os.Symlink(built, filepath.Join(dir, "kraftgo")); err != nil {
@@ -273,6 +271,14 @@ func TestShownCommandsDoTheSame(t *testing.T) {
 	} else if out, err := exec.Command("go", "build", "-o", dir, "../../../cmd/kraftgo").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	return dir
+}
+
+// The commands that the console shows have the effect of its buttons, and need no more rights.
+func TestShownCommandsDoTheSame(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	dir := buildCommand(t)
 	w := startWorld(t, 3, true, withBackup(t, nil))
 	w.addUser(leastUser)
 	properties, err := os.ReadFile(filepath.Join(w.nodes[0].Dir(), cluster.AdminProperties))

@@ -112,6 +112,7 @@ func ConsumeCommand() *cli.Command {
 			&cli.BoolFlag{Name: "union-branches", Usage: "print a value of an Avro union with the name of its type, as Confluent's console consumer does"},
 			&cli.BoolFlag{Name: "exact", Usage: "decode to a text from which 'kraftgo produce --encode' gets the same values and types"},
 			&cli.BoolFlag{Name: "decode", Usage: "decode records with the cluster's own registry, or the one that --command-config or the profile names (schema.registry.url)"},
+			&cli.BoolFlag{Name: "guess", Usage: "search and print binary numbers, UUIDs, MessagePack and CBOR as text, as the console does"},
 			&cli.BoolFlag{Name: "regex", Usage: "topics are regular expressions, which match whole names; topics that are created later are read too"},
 			&cli.StringFlag{Name: "isolation", Value: "read_uncommitted", Usage: "`LEVEL`: read_committed leaves out records of aborted transactions"}),
 		Action: consume,
@@ -131,6 +132,7 @@ type consumeRun struct {
 	limit         int               // of records; 0: no limit
 	lastCount     int               // how many of the last records to print; 0: all
 	filter        records.Filter
+	guesses       bool             // --guess
 	survey        *fields.Survey   // of the values that the filter has got
 	noteSchemas   func()           // tells the user once that --where needs --decode; nil: there is no need
 	keyToFind     []byte           // read only the partition of this key; nil: all partitions
@@ -299,6 +301,7 @@ func newConsumeRun(c *cli.Context, topics []string, now time.Time) (*consumeRun,
 	if run.filter, err = readFilter(c); err != nil {
 		return nil, err
 	}
+	run.guesses = c.Bool("guess")
 	run.survey = fields.NewSurvey(run.filter.Where)
 	run.partitioner = strings.ToLower(c.String("partitioner"))
 	if run.keyToFind, err = readKeyToFind(c, run.filter, len(run.topics)); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
+	"github.com/kraftgo/kraftgo/cluster/operate/records/formats"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -73,17 +74,33 @@ func (r *consumeRun) choose(ctx context.Context, record *kgo.Record) (matches, o
 	if record.Attrs.IsControl() {
 		return false, true
 	}
-	if ok := r.schemas.DecodeKey(ctx, record); !ok || !r.filter.MayMatch(context.Background(), record) {
-		return false, ok
+	if !r.schemas.DecodeKey(ctx, record) {
+		return false, false
+	}
+	r.guess(&record.Key)
+	if !r.filter.MayMatch(context.Background(), record) {
+		return false, true
 	}
 	if !r.schemas.DecodeValue(ctx, record) {
 		return false, false
 	}
+	r.guess(&record.Value)
 	r.survey.Add(record.Value)
 	if r.noteSchemas != nil && r.schemas == nil && records.BeginsWithSchemaID(record.Value) {
 		r.noteSchemas()
 	}
 	return r.filter.Matches(record), true
+}
+
+// guess replaces a key or value by its text, if it seems to be in a binary format and the run has --guess. It
+// must follow the decoding with a schema, whose data may have the size of a number.
+func (r *consumeRun) guess(data *[]byte) {
+	if !r.guesses {
+		return
+	}
+	if format, text := formats.Guess(*data); format != nil {
+		*data = text
+	}
 }
 
 // noteSurvey says at the end of a run why --where may have missed records.
@@ -106,6 +123,8 @@ func readKeyToFind(c *cli.Context, f records.Filter, topics int) ([]byte, error)
 		return nil, err
 	case c.Command.Name == "copy": // its flag is about the target, and all of the source is read
 		return nil, nil
+	case c.Bool("guess"):
+		return nil, errors.New("--partitioner hashes the text of --key, and with --guess that may not be the stored key: give only one of them")
 	case !isExact:
 		return nil, errors.New("--partitioner needs --key with the whole key")
 	case topics != 1 || c.Bool("regex") || c.IsSet("partition") || c.IsSet("group"):

@@ -39,6 +39,7 @@ var flagsRefusedWithShare = []struct {
 	{[]string{"partition", "partitioner"}, "the broker chooses the partitions of a member"},
 	{[]string{"until", "last"}, "a share group delivers records in no fixed order; --count ends the run"},
 	{[]string{"key", "value", "header", "where"}, "records that do not match would be used up without being printed"},
+	{[]string{"guess"}, "the guess is for searches, and a share group has none"},
 	{[]string{"isolation"}, "the group decides, as in 'kraftgo config set group GROUP share.isolation.level=read_committed'"},
 }
 
