@@ -26,7 +26,7 @@ type watch struct {
 	lag        []point
 	largest    groupLag // of the last point
 	checkup    *checkup
-	analysis   *analysisRun // the session's latest
+	analyses   []*analysisRun // the latest is at the end
 }
 
 // endSample is the end of a partition at a time, and its rate before that; -1: not known.

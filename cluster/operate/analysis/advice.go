@@ -81,9 +81,9 @@ func adviseOnSkew(r *Report) *Advice {
 	excess := hot.Records - r.Records/int64(len(r.Partitions))
 	var hotKeys, ofHotKeys int64 // those with twice the records of an average key, and their records
 	for _, k := range r.Keys.Heaviest {
-		if !k.Key.isSplit() && k.Key.Partitions[0] == hot.Partition && k.Records.Value >= 2*(r.Records/max(r.Keys.Distinct.Value, 1)) && ofHotKeys < excess/2 {
+		if here := k.recordsIn(hot.Partition); here >= 2*(r.Records/max(r.Keys.Distinct.Value, 1)) && ofHotKeys < excess/2 {
 			hotKeys++
-			ofHotKeys += k.Records.Value
+			ofHotKeys += here
 		}
 	}
 	switch {

@@ -87,6 +87,13 @@ func (a *analyzer) count(ctx context.Context, recentOffsets int64) (*tally, erro
 	if err != nil {
 		return nil, err
 	}
+	// Producers stamp records, so a range of offsets may have some from other times.
+	if a.endsAtTime() {
+		t.untilMillis = a.Until.Value
+		if a.From != nil && a.From.Kind == operate.AtTime {
+			t.fromMillis = a.From.Value
+		}
+	}
 	return t, a.read(ctx, t)
 }
 

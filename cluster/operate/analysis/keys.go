@@ -39,8 +39,60 @@ type keyTally struct {
 	sample *tuple.UpdateSketch[*sampledKey, occurrence]
 	// counters finds the heaviest keys. counted has the keys that have a counter, by their hashes.
 	counters *frequencies.LongsSketch
-	counted  map[uint64]*Key
+	counted  map[uint64]*countedKey
 	err      error // the first one of a sketch
+}
+
+// countedKey is a key with a counter.
+type countedKey struct {
+	Key
+	records int64            // since it has the counter, until it is split
+	spread  []partitionCount // from then on; at most maxKeyPartitions
+}
+
+// partitionCount is a lower bound for the records of a key in a partition.
+type partitionCount struct {
+	partition int32
+	records   int64
+}
+
+func (k *countedKey) count(partition int32) {
+	k.addPartition(partition)
+	if !k.isSplit() {
+		k.records++
+		return
+	}
+	if k.spread == nil {
+		k.spread = []partitionCount{{k.Partitions[0], k.records}}
+	}
+	least := 0
+	for i := range k.spread {
+		if k.spread[i].partition == partition {
+			k.spread[i].records++
+			return
+		}
+		if k.spread[i].records < k.spread[least].records {
+			least = i
+		}
+	}
+	if len(k.spread) < maxKeyPartitions {
+		k.spread = append(k.spread, partitionCount{partition, 1})
+	} else {
+		k.spread[least] = partitionCount{partition, 1}
+	}
+}
+
+// recordsIn returns how many records a key has in a partition.
+func (k HeavyKey) recordsIn(partition int32) int64 {
+	if !k.Key.isSplit() && k.Key.Partitions[0] == partition {
+		return k.Records.Value
+	}
+	for _, c := range k.spread {
+		if c.partition == partition {
+			return c.records
+		}
+	}
+	return 0
 }
 
 // occurrence is a record's key and partition. The key is valid only during a call.
@@ -77,7 +129,7 @@ func (s *sampledKey) Update(o occurrence) {
 func newKeyTally() (*keyTally, error) {
 	sample, sampleErr := tuple.NewUpdateSketch[*sampledKey, occurrence](func() *sampledKey { return &sampledKey{} }, tuple.WithUpdateSketchLgK(sampleSizeLog))
 	counters, countersErr := frequencies.NewLongsSketchWithMaxMapSize(counterSlots)
-	return &keyTally{sample: sample, counters: counters, counted: map[uint64]*Key{}}, cmp.Or(sampleErr, countersErr)
+	return &keyTally{sample: sample, counters: counters, counted: map[uint64]*countedKey{}}, cmp.Or(sampleErr, countersErr)
 }
 
 func (t *keyTally) add(o occurrence) {
@@ -86,15 +138,15 @@ func (t *keyTally) add(o occurrence) {
 	}
 	k := t.counted[o.hash]
 	if k == nil {
-		k = &Key{}
+		k = &countedKey{}
 		k.setBytes(o.key)
 		t.counted[o.hash] = k
 	}
-	k.addPartition(o.partition)
+	k.count(o.partition)
 	t.err = cmp.Or(t.err, t.counters.Update(int64(o.hash)))
 	// A full sketch drops at least half of its counters at once.
 	if len(t.counted) > t.counters.GetNumActiveItems() {
-		maps.DeleteFunc(t.counted, func(hash uint64, _ *Key) bool { return t.leastRecords(hash) == 0 })
+		maps.DeleteFunc(t.counted, func(hash uint64, _ *countedKey) bool { return t.leastRecords(hash) == 0 })
 	}
 }
 
@@ -113,11 +165,11 @@ func (t *keyTally) result(topKeys int, records, withKey int64) (Keys, error) {
 	for hash, k := range t.counted {
 		slices.Sort(k.Partitions)
 		if k.isSplit() {
-			split[hash] = *k
+			split[hash] = k.Key
 		}
 		if low := t.leastRecords(hash); low > max(margin, 1) {
 			count := Count{Value: low + margin/2, Low: low, High: low + margin}
-			out.Heaviest = append(out.Heaviest, HeavyKey{Key: *k, Records: count, Share: ratio(count.Value, records)})
+			out.Heaviest = append(out.Heaviest, HeavyKey{Key: k.Key, Records: count, Share: ratio(count.Value, records), spread: k.spread})
 		}
 	}
 	slices.SortFunc(out.Heaviest, func(a, b HeavyKey) int {

@@ -42,6 +42,12 @@ func (a *analyzer) chooseRanges(ctx context.Context, r *Report, recentOffsets in
 		untils, err = a.find(ctx, *a.Until)
 		failure = cmp.Or(failure, err)
 	}
+	var unsure map[int32]error // the partitions in which the range may end too early
+	if a.endsAtTime() {
+		probe := *a.scanner
+		probe.IsCommitted = false
+		unsure = probe.PassEarlierRecords(ctx, a.Until.Value, untils, ends)
+	}
 	known := 0
 	for id := range int32(len(a.scanner.Topic.Partitions)) {
 		p := Partition{Partition: id}
@@ -52,6 +58,9 @@ func (a *analyzer) chooseRanges(ctx context.Context, r *Report, recentOffsets in
 			p.Start = min(froms[id], p.End)
 			r.InTopic += max(ends[id]-starts[id], 0)
 			r.Unstable += max(until-p.End, 0)
+			if unsure[id] != nil {
+				p.Problem = "the end of its range was not found: " + unsure[id].Error()
+			}
 		} else {
 			failure = cmp.Or(failure, errors.New("no broker reports its offsets"))
 			p.Problem = "it was not read: " + failure.Error()
@@ -67,6 +76,8 @@ func (a *analyzer) chooseRanges(ctx context.Context, r *Report, recentOffsets in
 	r.Offsets = countOffsets(r.Partitions, nil)
 	return ctx.Err()
 }
+
+func (a *analyzer) endsAtTime() bool { return a.Until != nil && a.Until.Kind == operate.AtTime }
 
 func isInAll(partition int32, all ...offsets) bool {
 	for _, o := range all {

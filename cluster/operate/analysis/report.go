@@ -26,11 +26,13 @@ type Report struct {
 	First   *time.Time `json:"firstTime"` // the earliest timestamp of a record; nil: none has one
 	Last    *time.Time `json:"lastTime"`
 
-	// Each offset that was read counts in one of these four.
+	// Each offset that was read counts in one of these five.
 	Records int64 `json:"records"` // that a read_committed consumer gets
 	Aborted int64 `json:"aborted"` // records of aborted transactions
 	Markers int64 `json:"markers"` // that end transactions
 	Removed int64 `json:"removed"` // offsets without a record, as after compaction
+	// OtherTimes counts the records whose timestamps are outside a range that ends at a time.
+	OtherTimes int64 `json:"otherTimes"`
 
 	Tombstones int64 `json:"tombstones"` // records with a key and a null value
 	WithoutKey int64 `json:"withoutKey"` // records with a null key
@@ -93,6 +95,8 @@ type HeavyKey struct {
 	Key     Key     `json:"key"`
 	Records Count   `json:"records"`
 	Share   float64 `json:"share"` // of all records, from 0 to 1
+
+	spread []partitionCount // nil: the key is in one partition
 }
 
 // Placement says which partitioners explain the partitions of the records with a key. It is empty for

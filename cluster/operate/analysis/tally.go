@@ -29,6 +29,8 @@ type tally struct {
 	keys      *keyTally
 	placement *placementTally
 
+	fromMillis, untilMillis int64 // records from other times are not counted
+
 	sizes        *hdrhistogram.Histogram
 	sizeClasses  [32]int64 // class i has the records of up to 2^i bytes
 	first, last  int64     // timestamps; last is -1 while there is none
@@ -47,7 +49,7 @@ func newTally(r *Report) (*tally, error) {
 	keys, err := newKeyTally()
 	r.Batches.Codecs = map[string]int64{}
 	return &tally{report: r, keys: keys, placement: newPlacementTally(len(r.Partitions)),
-		sizes: hdrhistogram.New(1, math.MaxInt32, 3), first: math.MaxInt64, last: -1}, err
+		sizes: hdrhistogram.New(1, math.MaxInt32, 3), first: math.MaxInt64, last: -1, fromMillis: math.MinInt64, untilMillis: math.MaxInt64}, err
 }
 
 // addBatch counts the part of a batch from floor to the end of the partition's range.
@@ -62,9 +64,9 @@ func (t *tally) addBatch(p *Partition, h batch.Header, floor int64, isAborted bo
 	case isAborted:
 		t.report.Aborted += count
 	default:
-		before := p.Records
+		before := p.Records + t.report.OtherTimes
 		if err := t.addRecords(p, h, floor); err != nil {
-			t.leaveOut(p, inRange-(p.Records-before), fmt.Sprintf("the batch at offset %d is not counted: %v", h.BaseOffset(), err))
+			t.leaveOut(p, inRange-(p.Records+t.report.OtherTimes-before), fmt.Sprintf("the batch at offset %d is not counted: %v", h.BaseOffset(), err))
 		}
 	}
 }
@@ -119,6 +121,10 @@ func (t *tally) tryZstd(h batch.Header) {
 
 func (t *tally) addRecord(p *Partition, offset, millis int64, key, value []byte, headerBytes int) {
 	r := t.report
+	if millis < t.fromMillis || millis >= t.untilMillis && t.untilMillis != math.MaxInt64 {
+		r.OtherTimes++
+		return
+	}
 	size := int64(len(key) + len(value) + headerBytes)
 	p.Records++
 	p.Bytes += size
@@ -160,7 +166,7 @@ func (t *tally) finish(topKeys int) (err error) {
 		r.Records += p.Records
 		r.Bytes += p.Bytes
 	}
-	r.Removed = r.Offsets - t.leftOut - r.Records - r.Aborted - r.Markers
+	r.Removed = r.Offsets - t.leftOut - r.Records - r.Aborted - r.Markers - r.OtherTimes
 	if t.last >= 0 {
 		r.First = new(time.UnixMilli(t.first).UTC())
 		r.Last = new(time.UnixMilli(t.last).UTC())

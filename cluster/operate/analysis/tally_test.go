@@ -213,3 +213,23 @@ func TestPlacementNamesNoWrongCause(t *testing.T) {
 		}
 	}
 }
+
+func TestAHotKeyIsNamedDespiteStrayRecords(t *testing.T) {
+	for _, strays := range []int32{1, 11} {
+		tally := emptyTally(t, 12)
+		for partition := range strays {
+			tally.put("hot", partition)
+		}
+		for i := range 7000 {
+			if i < 4000 {
+				tally.put("hot", 11)
+			} else {
+				tally.putBy("murmur2", fmt.Sprint(i))
+			}
+		}
+		advice := tally.mustFinish(t).Advice
+		if last := advice[len(advice)-1]; last.Kind != "hot-key" || !strings.Contains(last.Text, "heaviest key alone has 57.1%") {
+			t.Errorf("with strays in %d partitions, the advice is %+v, want the hot key", strays, advice)
+		}
+	}
+}

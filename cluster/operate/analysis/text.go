@@ -68,7 +68,8 @@ func (r *Report) rangeFact() Fact {
 
 func (r *Report) recordsFact() Fact {
 	return Fact{"Records", plural.Thousands(r.Records), joinDetails(operate.FormatBytes(r.Bytes),
-		some(r.Removed, "offset", " without a record, as after compaction"), some(r.Aborted, "aborted record", ""), some(r.Markers, "transaction marker", ""))}
+		some(r.Removed, "offset", " without a record, as after compaction"), some(r.Aborted, "aborted record", ""), some(r.Markers, "transaction marker", ""),
+		some(r.OtherTimes, "record", " from other times"))}
 }
 
 func (r *Report) placementFact() Fact {
