@@ -90,7 +90,7 @@ func Serve(l net.Listener, metrics *prometheus.Registry, log *slog.Logger, p Pro
 	}
 	// There is no write timeout, because the client chooses how long a profile takes.
 	if p.TLS != nil {
-		l = tls.NewListener(l, p.TLS)
+		l = tls.NewListener(plainHTTPListener{l}, p.TLS)
 	}
 	s.http = &http.Server{
 		Handler: s.guard(p), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,

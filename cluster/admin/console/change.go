@@ -79,18 +79,19 @@ var changeKinds = map[string]changeKind{
 
 // change is a plan that waits for its confirmation.
 type change struct {
-	Command  string // the kraftgo command that does the same; "": there is none
-	Done     string // what the next page says
-	DoneLink link   // what the next page offers besides; may be empty
-	summary  string
-	preview  *table
-	rows     int // of the whole preview, of which a review shows only the first
-	code     []codeView
-	notes    []string
-	button   string
-	confirm  string                      // the name that must be typed; "": the change destroys nothing
-	next     string                      // the URL of the next page
-	apply    func(context.Context) error // nil: there is nothing to do. It may set Done, DoneLink and next
+	Command   string // the kraftgo command that does the same; "": there is none
+	Done      string // what the next page says
+	DoneLink  link   // what the next page offers besides; may be empty
+	summary   string
+	preview   *table
+	rows      int // of the whole preview, of which a review shows only the first
+	code      []codeView
+	notes     []string
+	button    string
+	confirm   string                      // the name that must be typed; "": the change destroys nothing
+	next      string                      // the URL of the next page
+	endsLogin bool                        // it changes the password of the session's own user, or removes that user
+	apply     func(context.Context) error // nil: there is nothing to do. It may set Done, DoneLink and next
 
 	// The confirmation plans again, and applies the reviewed plan only if both have the same basis: see recheck.go.
 	basis any // what decides the effect, if the review also has figures that traffic changes; nil: all of the review
@@ -366,6 +367,14 @@ func applyChange(v *visit) {
 	if err != nil {
 		failed := v.plans.add(&change{kind: c.kind, form: c.form, failure: err}, len(c.form.Encode()))
 		redirect(v.w, v.r, changeParams(c.url, "edit", failed))
+		return
+	}
+	if c.endsLogin && v.hasLogin {
+		v.end()
+		removeCookie(v.w, v.r)
+		showAlone(v.w, http.StatusOK, alonePage{
+			Title: "Done", Content: &content{Good: c.Done, Text: "That ends your session."}, Link: &link{Text: "Log in", URL: rootOf(v.r) + "/login"},
+		})
 		return
 	}
 	// The next page may ask a broker that learns of the change a moment later.

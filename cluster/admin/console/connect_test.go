@@ -92,7 +92,7 @@ func TestUsersAreOfferedAndShownWhatTheirRightsAllow(t *testing.T) {
 	admin, viewer := w.logIn("admin", w.password), w.logIn("viewer", userPassword)
 	connector := withQuery("/connector", "name", hostileConnector)
 	for page, want := range map[string]string{
-		"/topics/orders": "trim delete-topic", "/topics/orders/records": "", "/group?name=billing": "reset kick", "/brokers": "", "/broker?id=1": "", "/topics": "create-topic", connector: "",
+		"/topics/orders": "trim delete-topic", "/topics/orders/records": "", "/group?name=billing": "reset kick", "/brokers": "", "/broker?id=1": "", "/topics": "", connector: "",
 	} {
 		const kinds = `href="/change/([a-z-]+)`
 		w.eventually(page+" offers "+want, func() error {

@@ -150,6 +150,9 @@ func (v *visit) draftStored(ctx context.Context, p *draftPart, r *kgo.Record, ch
 	case isDecoded:
 	case p.hint != "" || !isText(p.stored) || isKey && !fitsLine(p.stored):
 		e, text = hexEncoding, fmt.Appendf(nil, "% x", p.stored)
+		if id, guid := p.withSchemaHeader(r).SchemaID(); p.hint == "" && isAutomatic(chosen) && (id != 0 || guid != "") {
+			p.hint = "It is in hex, since it seems to name a schema with which it cannot be decoded."
+		}
 	default:
 		e, text = textEncoding, p.stored
 		if compact, _ := compactJSON(text); !isKey && beginsLikeJSON(text) && bytes.Equal(compact, text) {
@@ -181,6 +184,8 @@ func (v *visit) draftDecoded(ctx context.Context, p *draftPart, r *kgo.Record) (
 		version, err = registry.Version(ctx, version.Subject, version.Number)
 	}
 	if version.Number == 0 || err != nil {
+		p.hint = "It is in hex, since its schema (" + schemaLabel{schemaName: name}.link(false).Text + ") is in no subject that you may see, as after the deletion of its subject. " +
+			"Register the schema again to edit it as JSON."
 		return e, nil, false
 	}
 	stored := p.withSchemaHeader(r)

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"net/url"
 	"slices"
 	"strings"
@@ -11,12 +12,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 )
 
 // This file leaves out the links to changes that the brokers would refuse. A link stays while that is not known.
 
 // rightsKey names the cluster, a topic or a group.
 type rightsKey struct{ kind, name string }
+
+// anyTopic is the kind of the key for what a user may do with at least one topic, which need not exist.
+const anyTopic = "any topic"
 
 // knownRights has the operations that a session's user may do, as bits; negative: they are not known.
 type knownRights struct {
@@ -35,6 +42,8 @@ const rightsLifetime = 5 * time.Second
 // askRights asks a broker what the user may do with a resource.
 func (s *session) askRights(ctx context.Context, key rightsKey) (granted int32, _ error) {
 	switch key.kind {
+	case anyTopic:
+		return s.askRightsOnAnyTopic(ctx)
 	case "topic":
 		r := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &key.name}}, IncludeTopicAuthorizedOperations: true}
 		a, err := r.RequestWith(ctx, s.kafka)
@@ -67,6 +76,36 @@ func (s *session) askRights(ctx context.Context, key rightsKey) (granted int32, 
 		return -1, err
 	}
 	return a.ClusterAuthorizedOperations, kerr.ErrorForCode(a.ErrorCode)
+}
+
+// askRightsOnAnyTopic returns the operations that some ACL for topics may give the user. Brokers do not answer that
+// question, so the result is negative if the user may not read the ACLs.
+func (s *session) askRightsOnAnyTopic(ctx context.Context) (granted int32, _ error) {
+	onCluster, err := s.askRights(ctx, rightsKey{kind: "cluster"})
+	isAdministrator := onCluster&(1<<kmsg.ACLOperationAlter) != 0
+	if err != nil || isAdministrator || onCluster&(1<<kmsg.ACLOperationDescribe) == 0 || s.aclName() == "" {
+		return -1, err
+	}
+	acls, err := s.cluster.ACLs(ctx, operate.ACLFilter{Type: auth.Topic})
+	if err != nil {
+		return -1, err
+	}
+	// Brokers may allow everything on topics that have no ACL.
+	if unguarded, err := s.cluster.CheckAccess(ctx, auth.Caller{Principal: auth.User(s.aclName())}, auth.Create, auth.Resource{Type: auth.Topic, Name: rand.Text()}); err == nil && unguarded.Allowed {
+		return -1, nil
+	}
+	granted = onCluster & (1 << kmsg.ACLOperationCreate)
+	for _, a := range acls {
+		name, isOfUser := strings.CutPrefix(a.Principal, "User:")
+		switch {
+		case a.Deny, isOfUser && name != "*" && name != s.aclName(): // the user may be in any group
+		case a.Operation == auth.OpAll:
+			return -1, nil
+		default:
+			granted |= 1 << a.Operation
+		}
+	}
+	return granted, nil
 }
 
 // grantedOn is askRights with a negative result if the rights are not known.
@@ -130,6 +169,9 @@ func (v *visit) isRefused(l link) bool {
 	u, err := url.Parse(l.URL)
 	if err != nil {
 		return false
+	}
+	if u.Path == "/change/create-topic" {
+		return v.rightsOn(rightsKey{kind: anyTopic})&(1<<kmsg.ACLOperationCreate) == 0
 	}
 	if u.Path == registerPath {
 		return v.isRegistrationRefused(u.Query().Get("subject"))

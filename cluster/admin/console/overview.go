@@ -126,8 +126,8 @@ func (v *visit) firstSteps(ctx context.Context, only kadm.TopicDetail) []step {
 		}
 		return steps[1:]
 	}
-	if !v.console.opts.IsReadOnly {
-		steps[0].Link = link{"Create topic", changeURL("create-topic"), "primary"}
+	for _, l := range v.allowed([]link{{"Create topic", changeURL("create-topic"), "primary"}}) {
+		steps[0].Link = l
 	}
 	return steps
 }
@@ -263,7 +263,7 @@ func (s *session) setCheckup(c checkup) {
 
 func (v *visit) findings(ctx context.Context, measured *checkup) (*content, error) {
 	c := &content{Form: &form{Action: "/measure", Button: "Measure disks, clocks and network"}}
-	if v.console.opts.IsReadOnly {
+	if v.console.opts.IsReadOnly || v.rightsOn(rightsKey{kind: "cluster"})&(1<<kmsg.ACLOperationAlter) == 0 { // the nodes write to their disks
 		c.Form = nil
 	}
 	switch {

@@ -45,15 +45,20 @@ var pageGrants = map[string]string{
 	"GET /backup":                  "describe,describe-configs cluster; describe topic TOPIC",
 }
 
+// aclName returns the name by which ACLs know the session's user, or "" if that is not known.
+func (s *session) aclName() string {
+	switch {
+	case s.id == "":
+		return "ANONYMOUS"
+	case s.user == unnamedToken || s.console.opts.IsDelegated:
+		return ""
+	}
+	return s.user
+}
+
 // grantNames returns the session's user, and the names in the URL and in a form, which may be nil.
 func (v *visit) grantNames(form url.Values) syntax.GrantNames {
-	n := syntax.GrantNames{User: v.user}
-	switch {
-	case v.id == "":
-		n.User = "ANONYMOUS"
-	case v.user == unnamedToken || v.console.opts.IsDelegated:
-		n.User = ""
-	}
+	n := syntax.GrantNames{User: v.aclName()}
 	get := func(name string) string { return strings.TrimSpace(form.Get(name)) }
 	topic, group := cmp.Or(v.r.PathValue("topic"), v.param("topic"), get("topic")), v.param("group")
 	if v.r.Pattern == "GET /group" {

@@ -38,11 +38,14 @@ func (v *visit) writableRegistry(ctx context.Context) (*subjects.Client, error) 
 // isRegistrationRefused is isRefused for a link to the form.
 func (v *visit) isRegistrationRefused(subject string) bool {
 	// The ACLs of the cluster say nothing about another registry.
-	if v.console.configured != nil || subject == "" {
+	if v.console.configured != nil {
 		return v.console.sharesRegistryLogin()
 	}
-	topic, _ := topicOfSubject(subject)
-	granted := v.rightsOn(rightsKey{"topic", topic})
+	key := rightsKey{kind: anyTopic}
+	if topic, _ := topicOfSubject(subject); subject != "" {
+		key = rightsKey{"topic", topic}
+	}
+	granted := v.rightsOn(key)
 	// Which of the two is needed depends on registry.require.alter.
 	return granted >= 0 && granted&(1<<kmsg.ACLOperationWrite|1<<kmsg.ACLOperationAlter) == 0
 }

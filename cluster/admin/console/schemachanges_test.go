@@ -83,7 +83,7 @@ func (w *world) registerWithAlter() {
 	owner.wantText(register(owner), http.StatusOK, "Version 1 the latest")
 }
 
-func TestPastedProtobufIsRecognizedWhateverTypeIsChosen(t *testing.T) {
+func TestAPastedSchemaIsRecognizedWhateverTypeIsChosen(t *testing.T) {
 	t.Parallel()
 	w := startWorld(t, 1, true, map[string]string{"offsets.topic.replication.factor": "1"})
 	u := w.logIn("admin", w.password)
@@ -91,4 +91,11 @@ func TestPastedProtobufIsRecognizedWhateverTypeIsChosen(t *testing.T) {
 	review := u.wantText(u.do("/change/register-schema?subject=s", form), http.StatusOK, "Protobuf", "--type protobuf")
 	u.wantText(u.do("/apply", applyForm(review, "")), http.StatusOK, "Registered")
 	u.wantText(u.do("/subject/check?name=s", form), http.StatusOK, "has this schema already")
+	for text, flag := range map[string]string{
+		`{"type":"object","properties":{"id":{"type":"string"}}}`:      "--type json",
+		`/* Orders */ syntax = "proto3"; message O { string id = 1; }`: "--type protobuf",
+		`{"type":"string"}`: "--type avro",
+	} {
+		u.wantText(u.do("/change/register-schema?subject=new", values("type", "Avro", "schema", text)), http.StatusOK, flag)
+	}
 }

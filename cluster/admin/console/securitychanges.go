@@ -53,7 +53,7 @@ func (v *visit) passwordChange(user string, form url.Values, credentials []opera
 	if password != form.Get("again") {
 		return nil, errors.New("the two passwords differ")
 	}
-	return &change{next: "/security", apply: func(ctx context.Context) error {
+	return &change{next: "/security", endsLogin: user == v.user && v.signOn == nil, apply: func(ctx context.Context) error {
 		for _, c := range credentials {
 			if err := v.cluster.SetPassword(ctx, user, password, c); err != nil {
 				return err
@@ -135,6 +135,7 @@ func planRemoveUser(ctx context.Context, v *visit, _ url.Values) (*change, error
 	return &change{
 		summary: "The user can no longer authenticate. Its ACLs and quotas stay.", button: "Remove user", confirm: u.Name, Done: "User " + u.Name + " was removed.", next: "/security",
 		Command: v.command("user remove", []string{u.Name}), apply: func(ctx context.Context) error { return v.cluster.DeletePassword(ctx, u.Name, mechanisms...) },
+		endsLogin: u.Name == v.user && v.signOn == nil,
 	}, v.checkLockout(ctx, u.Name)
 }
 

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
-	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
 
 // This file has the pages of a subject: a version, the difference of two, and the check of a new one.
@@ -291,9 +290,9 @@ func readSchemaForm(posted url.Values, known []subjects.Reference) (s subjects.S
 	if s, err = subjects.FromFile("", []byte(posted.Get("schema")), format); err != nil {
 		return s, nil, fmt.Errorf("the schema: %w", err)
 	}
-	// The form begins with Avro. Such a text is not JSON, so it cannot be of the other two types.
-	if guess, _ := subjects.FromFile("", []byte(s.Text), ""); guess.Format() == schema.Protobuf {
-		s.Type, word = guess.Type, "protobuf"
+	// The form begins with Avro, so its choice counts only for a text that may be of two types.
+	if guess, err := subjects.FromFile("", []byte(s.Text), ""); err == nil {
+		s.Type, word = guess.Type, strings.ToLower(guess.Type)
 	}
 	if s.References, err = parseReferences(posted.Get("references"), known); err != nil {
 		return s, nil, err

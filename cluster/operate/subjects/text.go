@@ -121,7 +121,7 @@ func FromFile(name string, text []byte, format schema.Format) (Schema, error) {
 var formatOfExtension = map[string]schema.Format{".avsc": schema.Avro, ".proto": schema.Protobuf}
 
 var (
-	protobufStart  = regexp.MustCompile(`(?m)^\s*((syntax|edition)\s*=|(package|message|enum)\s+[\w.]+\s*[;{]|import\s+(public\s+)?")`)
+	protobufStart  = regexp.MustCompile(`(?m)(^|\*/)\s*((syntax|edition)\s*=|(package|message|enum)\s+[\w.]+\s*[;{]|import\s+(public\s+)?")`)
 	avroKeyword    = regexp.MustCompile(`"(fields|symbols|logicalType)"\s*:|"type"\s*:\s*"(record|enum|fixed|map|int|long|float|double|bytes)"`)
 	jsonKeyword    = regexp.MustCompile(`"(\$\w+|properties|additionalProperties|oneOf|anyOf|allOf|enum|const|pattern|(min|max)(Length|Items))"\s*:|"type"\s*:\s*"(object|integer|number)"`)
 	avroOnlyTypes  = []any{"record", "error", "enum", "fixed", "map", "int", "long", "float", "double", "bytes"}
