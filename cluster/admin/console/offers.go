@@ -41,41 +41,11 @@ const rightsLifetime = 5 * time.Second
 
 // askRights asks a broker what the user may do with a resource.
 func (s *session) askRights(ctx context.Context, key rightsKey) (granted int32, _ error) {
-	switch key.kind {
-	case anyTopic:
+	if key.kind == anyTopic {
 		return s.askRightsOnAnyTopic(ctx)
-	case "topic":
-		r := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &key.name}}, IncludeTopicAuthorizedOperations: true}
-		a, err := r.RequestWith(ctx, s.kafka)
-		if err != nil || len(a.Topics) != 1 {
-			return -1, err
-		}
-		return a.Topics[0].AuthorizedOperations, kerr.ErrorForCode(a.Topics[0].ErrorCode)
-	case "group":
-		// Brokers answer this request with an error for the other types of groups, so these have requests of their own.
-		classic, err := (&kmsg.DescribeGroupsRequest{Groups: []string{key.name}, IncludeAuthorizedOperations: true}).RequestWith(ctx, s.kafka)
-		if err != nil || len(classic.Groups) != 1 {
-			return -1, err
-		} else if g := classic.Groups[0]; g.ErrorCode != kerr.GroupIDNotFound.Code {
-			return g.AuthorizedOperations, kerr.ErrorForCode(g.ErrorCode)
-		}
-		consumer, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: []string{key.name}, IncludeAuthorizedOperations: true}).RequestWith(ctx, s.kafka)
-		if err == nil && len(consumer.Groups) == 1 && consumer.Groups[0].ErrorCode == 0 {
-			return consumer.Groups[0].AuthorizedOperations, nil
-		}
-		share, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{key.name}, IncludeAuthorizedOperations: true}).RequestWith(ctx, s.kafka)
-		if err != nil || len(share.Groups) != 1 {
-			return -1, err
-		}
-		return share.Groups[0].AuthorizedOperations, kerr.ErrorForCode(share.Groups[0].ErrorCode)
 	}
-	r := kmsg.NewPtrDescribeClusterRequest()
-	r.IncludeClusterAuthorizedOperations = true
-	a, err := r.RequestWith(ctx, s.kafka)
-	if err != nil {
-		return -1, err
-	}
-	return a.ClusterAuthorizedOperations, kerr.ErrorForCode(a.ErrorCode)
+	kind, _ := auth.ParseResourceType(key.kind) // the callers name only known ones
+	return s.cluster.AuthorizedOperations(ctx, auth.Resource{Type: kind, Name: key.name})
 }
 
 // askRightsOnAnyTopic returns the operations that some ACL for topics may give the user. Brokers do not answer that

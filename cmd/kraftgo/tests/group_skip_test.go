@@ -214,9 +214,9 @@ func TestSkipShowsRecordsAsTextAndOnlyToReaders(t *testing.T) {
 
 	asViewer := []string{"group", "skip", group, "t:0", "-b", login, "--command-config", properties}
 	stdout, stderr, code := sh.Run("", asViewer...)
-	commandtest.WantTexts(t, stdout+stderr, "new 1", "may not read topic t", "--offset 0 --yes")
-	if code != 0 || strings.Contains(stdout, "secret") {
-		t.Errorf("exit %d, %q; want 0, and the plan without the record", code, stdout)
+	commandtest.WantTexts(t, stdout+stderr, "new 1", "may not read topic t", "--offset 0 --yes", "acl grant viewer read topic t")
+	if code != 2 || strings.Contains(stdout, "secret") {
+		t.Errorf("exit %d, %q; want 2, and the plan without the record", code, stdout)
 	}
 	sh.Fails(t, 2, "acl grant viewer read topic t", append(asViewer, "--yes")...)
 }

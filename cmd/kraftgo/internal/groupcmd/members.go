@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -42,6 +43,8 @@ func groupKick(c *cli.Context) error {
 		verb := "would remove"
 		if err == nil && !c.Bool("dry-run") {
 			verb, err = "removed", s.Cluster.Kick(s.Ctx, group, members)
+		} else if len(members) > 0 {
+			err = s.Cluster.CheckAuthorized(s.Ctx, auth.Read, auth.Group, group)
 		}
 		if err != nil {
 			return err

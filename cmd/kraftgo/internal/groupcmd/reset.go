@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -76,12 +77,22 @@ func groupReset(c *cli.Context) error {
 		if err != nil || c.Bool("execute") {
 			return err
 		}
-		if err := s.Cluster.CheckReset(s.Ctx, groups[0]); err != nil {
+		if err := checkReset(s, groups[0], changes); err != nil {
 			return err
 		}
 		fmt.Fprintln(c.App.ErrWriter, "nothing was changed; --yes sets the new offsets")
 		return nil
 	})
+}
+
+// checkReset returns the error with which a reset would be refused now, or nil.
+func checkReset(s *connection.Session, group string, changes []operate.OffsetChange) error {
+	var topics []string
+	for _, m := range changes {
+		topics = append(topics, m.Topic)
+	}
+	return cmp.Or(s.Cluster.CheckReset(s.Ctx, group),
+		s.Cluster.CheckAuthorized(s.Ctx, auth.Read, auth.Group, group), s.Cluster.CheckAuthorized(s.Ctx, auth.Read, auth.Topic, slices.Compact(topics)...))
 }
 
 // planReset plans a reset of all its topics at once, unless they have partitions of their own.

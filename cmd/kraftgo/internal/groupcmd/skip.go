@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -171,8 +172,9 @@ func groupSkip(c *cli.Context) error {
 			output.PrintNote(c, "note: if the consumer's error names another offset, give it with --offset")
 		}
 		output.PrintNote(c, "nothing was changed; to skip this record, run: %s", command)
-		if c.IsSet("wait") { // the skip would wait for the members to leave
-			return nil
+		err = cmp.Or(s.Cluster.CheckAuthorized(s.Ctx, auth.Read, auth.Topic, plan.Topic), s.Cluster.CheckAuthorized(s.Ctx, auth.Read, auth.Group, group))
+		if err != nil || c.IsSet("wait") { // with --wait, the skip would wait for the members to leave
+			return err
 		}
 		return plan.CheckMembers()
 	})

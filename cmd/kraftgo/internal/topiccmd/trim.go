@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -65,9 +66,13 @@ func topicTrim(c *cli.Context) error {
 				t.AddRow(step.Topic, step.Partition, step.Start, step.New)
 			}
 		})
-		if err == nil && !c.Bool("execute") {
-			fmt.Fprintln(c.App.ErrWriter, "nothing was deleted; --yes deletes the records")
+		if err != nil || c.Bool("execute") {
+			return err
 		}
-		return err
+		if err := s.Cluster.CheckAuthorized(s.Ctx, auth.Delete, auth.Topic, choice.Topic); err != nil {
+			return err
+		}
+		fmt.Fprintln(c.App.ErrWriter, "nothing was deleted; --yes deletes the records")
+		return nil
 	})
 }
