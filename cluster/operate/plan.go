@@ -270,6 +270,18 @@ func (p Plan) EstimateSeconds(bytesPerSecond int64, atATime int) float64 {
 	return seconds + float64(batches)*checkInterval.Seconds()
 }
 
+// IsOutdated reports whether the partition of a move has got other replicas since its plan, which the move would undo.
+// It is false for a move that is under way or complete.
+func (s PartitionStates) IsOutdated(m Move) bool {
+	at := TopicPartition{m.Topic, m.Partition}
+	now := s.Partitions[at].Replicas
+	if r, isMoving := s.Reassignments[at]; isMoving {
+		now = r.Target()
+	}
+	areNow := func(replicas []int32) bool { return len(now) == len(replicas) && len(without(now, replicas)) == 0 }
+	return !areNow(m.From) && !areNow(m.To)
+}
+
 // Assignments returns the plan's moves in the form that [Client.MoveReplicas] takes.
 func (p Plan) Assignments() []Assignment {
 	out := []Assignment{}

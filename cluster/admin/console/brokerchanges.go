@@ -37,11 +37,7 @@ func (v *visit) movesChange(plan operate.Plan, command string) *change {
 		// Sizes and rates decide which moves are planned, and traffic changes them.
 		stillHolds: func(ctx context.Context) (bool, error) {
 			now, err := v.cluster.PartitionStates(ctx)
-			return err == nil && !slices.ContainsFunc(plan.Moves, func(m operate.Move) bool {
-				at := operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}
-				r, isMoving := now.Reassignments[at]
-				return !slices.Equal(now.Partitions[at].Replicas, m.From) && !(isMoving && slices.Equal(r.Target(), m.From))
-			}), err
+			return !slices.ContainsFunc(plan.Moves, now.IsOutdated), err
 		},
 	}
 }

@@ -235,3 +235,19 @@ func TestReassignCancel(t *testing.T) {
 		t.Fatalf("got %q, want 'nothing is being moved'", got)
 	}
 }
+
+func TestAPlanDoesNotUndoALaterChangeOfReplicas(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartThreeBrokers(t, nil)
+	sh.Must(t, "", "topic", "create", "t", "--partitions", "1", "--replicas", "1")
+	file := filepath.Join(t.TempDir(), "plan.json")
+	sh.Must(t, "", "reassign", "plan", "--drain", fmt.Sprint(holders(t, sh, "t")[0]), "--topic", "t", "--out", file)
+	for range 2 { // a plan that is complete may be applied again
+		sh.Must(t, "", "reassign", "apply", file, "--watch")
+	}
+	sh.Must(t, "", "topic", "alter", "t", "--replicas", "3")
+	waitForMoves(t, sh)
+	sh.Fails(t, 2, "the replicas of t:0 have changed since the plan", "reassign", "apply", file)
+}

@@ -24,7 +24,8 @@ import (
 type givenPlan struct {
 	assignments []operate.Assignment
 	dirs        []operate.ReplicaDir
-	isPlanned   bool // 'reassign plan' has written it
+	moves       []operate.Move // of the entries that say from which replicas they were planned
+	isPlanned   bool           // 'reassign plan' has written it
 }
 
 // readPlan reads the plan that the argument of the command names.
@@ -52,10 +53,11 @@ func readPlan(c *cli.Context) (*givenPlan, error) {
 // planEntry is an entry of a plan as it is read. Topic and Partition are pointers, so that a
 // missing partition does not count as partition 0.
 type planEntry struct {
-	Topic     *string  `json:"topic"`
-	Partition *int32   `json:"partition"`
-	Replicas  []int32  `json:"replicas"`
-	LogDirs   []string `json:"log_dirs"`
+	Topic       *string  `json:"topic"`
+	Partition   *int32   `json:"partition"`
+	Replicas    []int32  `json:"replicas"`
+	LogDirs     []string `json:"log_dirs"`
+	PlannedFrom []int32  `json:"plannedFrom"`
 }
 
 // parsePlan reads a plan in the form of Kafka's kafka-reassign-partitions. Like Kafka's tool it
@@ -103,6 +105,9 @@ func parsePlan(text []byte) (*givenPlan, error) {
 		}
 		seen[at] = true
 		plan.assignments = append(plan.assignments, operate.Assignment{Topic: *p.Topic, Partition: *p.Partition, Replicas: p.Replicas})
+		if p.PlannedFrom != nil {
+			plan.moves = append(plan.moves, operate.Move{Topic: *p.Topic, Partition: *p.Partition, From: p.PlannedFrom, To: p.Replicas})
+		}
 		for k, path := range p.LogDirs {
 			switch {
 			case path == "any":

@@ -15,7 +15,7 @@ func TestNoPlanIsMisread(t *testing.T) {
 	t.Parallel()
 	const whole = `{"version":1,"partitions":[{"topic":"t","partition":1,"replicas":[2,1],"log_dirs":["any","any"]}]}`
 	for _, text := range []string{whole, "\ufeff" + whole, texttest.AsUTF16(whole), strings.ReplaceAll(whole, `"version":1,`, ""), strings.ReplaceAll(whole, ",", ",\r\n")} {
-		if plan, err := parsePlan([]byte(text)); fmt.Sprint(plan) != "&{[{t 1 [2 1]}] [] false}" {
+		if plan, err := parsePlan([]byte(text)); fmt.Sprint(plan) != "&{[{t 1 [2 1]}] [] [] false}" {
 			t.Errorf("%s: got the plan %v and the error %v; want only partition t:1 with the replicas 2 and 1", text, plan, err)
 		}
 	}

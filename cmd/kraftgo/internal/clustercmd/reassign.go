@@ -44,7 +44,7 @@ func ReassignCommand() *cli.Command {
 			{
 				Name: "apply", Usage: "execute a reassignment plan", UsageText: "kraftgo reassign apply FILE [flags]",
 				Description: cmdline.Example("  kraftgo reassign apply plan.json --watch --throttle 20MB") +
-					"\n\nFILE is '-' for standard input. Without --watch all reassignments start at once, and 'reassign status' shows their progress.\nlog_dirs in the plan chooses the log directory of each replica.",
+					"\n\nFILE is '-' for standard input. Without --watch all reassignments start at once, and 'reassign status' shows their progress.\nlog_dirs in the plan chooses the log directory of each replica. A plan is refused if a partition has got other replicas since it was made.",
 				Flags:  connection.Flags(moving.Flags()...),
 				Action: exit.EndOnSignal(reassignApply),
 			},
@@ -78,9 +78,15 @@ func rateFlag() cli.Flag {
 // planFile is the file that 'reassign plan' writes. Kafka's kafka-reassign-partitions reads and
 // writes the same format.
 type planFile struct {
-	Version    int                  `json:"version"`
-	Partitions []operate.Assignment `json:"partitions"`
-	Planned    bool                 `json:"planned"` // Kafka's tool ignores it; see operate.MoveOptions.IsPlanned
+	Version    int            `json:"version"`
+	Partitions []plannedEntry `json:"partitions"`
+	Planned    bool           `json:"planned"` // Kafka's tool ignores it; see operate.MoveOptions.IsPlanned
+}
+
+// plannedEntry is a partition in a planFile.
+type plannedEntry struct {
+	operate.Assignment
+	PlannedFrom []int32 `json:"plannedFrom"` // its replicas when the plan was made; Kafka's tool ignores it
 }
 
 // planReport is a plan as 'reassign plan' prints it.
@@ -143,7 +149,11 @@ func reassignPlan(c *cli.Context) error {
 			return err
 		}
 		if name := c.String("out"); name != "" {
-			text, err := json.MarshalIndent(planFile{Version: 1, Partitions: plan.Assignments(), Planned: true}, "", "  ")
+			file := planFile{Version: 1, Partitions: []plannedEntry{}, Planned: true}
+			for i, a := range plan.Assignments() {
+				file.Partitions = append(file.Partitions, plannedEntry{a, plan.Moves[i].From})
+			}
+			text, err := json.MarshalIndent(file, "", "  ")
 			if err == nil {
 				err = os.WriteFile(name, append(text, '\n'), 0o666)
 			}
@@ -187,12 +197,28 @@ func reassignApply(c *cli.Context) error {
 	}
 	connection.NoteDefaultProfile(c)
 	return connection.WithSession(c, func(s *connection.Session) error {
+		if err := checkPlanIsCurrent(s, plan); err != nil {
+			return err
+		}
 		options.IsPlanned = plan.isPlanned
 		if len(plan.dirs) == 0 {
 			return s.Cluster.MoveReplicas(c.Context, plan.assignments, options, moving.Reporter(c, s, options))
 		}
 		return applyWithDirs(c, s, plan, options)
 	})
+}
+
+// checkPlanIsCurrent refuses a plan that would undo a later change of replicas, such as a higher replication factor.
+func checkPlanIsCurrent(s *connection.Session, plan *givenPlan) error {
+	if len(plan.moves) == 0 {
+		return nil
+	}
+	now, err := s.Cluster.PartitionStates(s.Ctx)
+	if i := slices.IndexFunc(plan.moves, now.IsOutdated); err == nil && i >= 0 {
+		at := operate.TopicPartition{Topic: plan.moves[i].Topic, Partition: plan.moves[i].Partition}
+		return exit.Refuse("nothing was moved, since the replicas of %s have changed since the plan was made; 'kraftgo reassign plan' makes a new one, and an entry without plannedFrom is not checked", at)
+	}
+	return err
 }
 
 // applyWithDirs carries out a plan that has log_dirs. The brokers learn the directories first, so that
