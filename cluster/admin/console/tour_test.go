@@ -4,9 +4,11 @@ package console_test
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,6 +25,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+	"github.com/kraftgo/kraftgo/cluster/schemas"
 )
 
 func TestEveryKindOfChangeHasAnAction(t *testing.T) {
@@ -102,16 +105,60 @@ func TestBrowserOnASecureCluster(t *testing.T) {
 // CONSOLE_BOOTSTRAP is the address of an empty cluster with the brokers 1 to 3, such as Apache Kafka's. Its
 // internal topics must have two replicas, and a fifth of its disks must be usable.
 func TestBrowserOnAnotherCluster(t *testing.T) {
-	address := os.Getenv("CONSOLE_BOOTSTRAP")
-	if address == "" {
-		t.Skip("needs CONSOLE_BOOTSTRAP")
-	}
-	w := (&world{T: t, ctx: t.Context(), options: []kgo.Opt{kgo.SeedBrokers(strings.Split(address, ",")...)}}).connect()
+	w := anotherCluster(t)
 	var tokens chan string
 	w.url, tokens = w.serveOwn(console.Options{})
 	b := w.openBrowser()
 	b.open("/?token=" + <-tokens)
 	b.tour()
+}
+
+func anotherCluster(t *testing.T) *world {
+	address := os.Getenv("CONSOLE_BOOTSTRAP")
+	if address == "" {
+		t.Skip("needs CONSOLE_BOOTSTRAP")
+	}
+	return (&world{T: t, ctx: t.Context(), options: []kgo.Opt{kgo.SeedBrokers(strings.Split(address, ",")...)}}).connect()
+}
+
+// CONSOLE_REGISTRY is the URL of a registry with Confluent's API, such as Apicurio's /apis/ccompat/v6.
+func TestBrowserWithAnotherRegistry(t *testing.T) {
+	address := os.Getenv("CONSOLE_REGISTRY")
+	if address == "" {
+		t.Skip("needs CONSOLE_REGISTRY")
+	}
+	w := anotherCluster(t)
+	var tokens chan string
+	w.url, tokens = w.serveOwn(console.Options{Registry: &schemas.Options{URLs: []string{address}}})
+	topic := "cities-" + strings.ToLower(rand.Text()[:6])
+	w.createTopic(topic, 1, 1)
+	b := w.openBrowser()
+	b.open("/?token=" + <-tokens)
+	apply := func(link string, form url.Values, review, done string) {
+		t.Helper()
+		b.follow("a", link)
+		b.submit("#change form", form)
+		b.want(review)
+		b.submit("#change form", values())
+		b.want(done)
+	}
+	for i, schema := range []string{orderSchema(cityField), orderSchema(cityField, noteField)} {
+		b.open("/topics/" + topic)
+		apply("Register a schema", values("schema", schema), []string{"has no version", "follows version 1"}[i], fmt.Sprint("Version\n", i+1))
+	}
+	b.follow(".tabs a", "Compare")
+	b.want(`"name": "note"`)
+	b.open("/schemas")
+	b.want(topic + "-value\tAvro\t2")
+	b.open("/topics/" + topic + "/records")
+	apply("Write a record", values("value", `{"city":"Oslo"}`), "encoded with version 2", "at offset 0")
+	apply("Edit and send again", values("value", `{"city":"Rome","note":""}`), `city changes from "Oslo" to "Rome"`, "at offset 1")
+	b.open("/topics/" + topic + "/records?where=city%3DRome")
+	if b.want("Searched 2 of 2", "Rome"); b.rows() != 1 {
+		t.Errorf("the filter finds %d records, want 1", b.rows())
+	}
+	b.follow("a", "Export")
+	b.want("--registry " + address)
 }
 
 // tour visits all pages, and makes all changes.
@@ -323,8 +370,8 @@ func TestChangesNeedTheRightAndTheOrigin(t *testing.T) {
 	admin, nobody, viewer := w.logIn("admin", w.password), w.logIn("nobody", userPassword), w.logIn("viewer", userPassword)
 	w.addUser(leastUser)
 	least := w.logIn(leastUser, userPassword)
-	url, tokens := w.serveOwn(console.Options{IsReadOnly: true})
-	reader := w.newUser(url)
+	address, tokens := w.serveOwn(console.Options{IsReadOnly: true})
+	reader := w.newUser(address)
 	reader.do("/?token="+<-tokens, nil)
 	w.run(func(a action) {
 		link := admin.linkOf(a)
