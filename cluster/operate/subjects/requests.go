@@ -106,6 +106,10 @@ func (c *Client) Register(ctx context.Context, subject string, s Schema, normali
 // Check says whether the level of a subject allows a schema as its next version.
 func (c *Client) Check(ctx context.Context, subject string, s Schema) (v Verdict, err error) {
 	err = c.Do(ctx, http.MethodPost, "/compatibility/subjects"+segment(subject)+"/versions?verbose=true", s, &v)
+	// Apicurio 2 checks only against one version, and applies a transitive level at the registration.
+	if isNoRoute(err) && Code(err) != CodeNoSubject {
+		err = c.Do(ctx, http.MethodPost, "/compatibility"+versionPath(subject, Latest)+"?verbose=true", s, &v)
+	}
 	if Code(err) == CodeNoSubject {
 		return Verdict{IsCompatible: true}, nil
 	}
