@@ -1,14 +1,11 @@
 package operate
 
 import (
-	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // This file looks up offsets for a change of some partitions. The other partitions of their topics
@@ -81,48 +78,20 @@ func (c *Client) findChosenOffsets(ctx context.Context, p Position, chosen kadm.
 }
 
 func (c *Client) listChosenOffsets(ctx context.Context, timestamp int64, chosen kadm.TopicsSet) (PartitionOffsets, error) {
+	var partitions []TopicPartition
 	out := PartitionOffsets{}
-	request := kmsg.NewPtrListOffsetsRequest()
-	for _, name := range slices.Sorted(maps.Keys(chosen)) {
-		out[name] = map[int32]int64{}
-		topic := kmsg.ListOffsetsRequestTopic{Topic: name}
-		for partition := range chosen[name] {
-			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = partition, timestamp
-			topic.Partitions = append(topic.Partitions, p)
-		}
-		request.Topics = append(request.Topics, topic)
-	}
-	if len(request.Topics) == 0 {
-		return out, nil
-	}
-	failures := map[TopicPartition]error{}
-	for _, shard := range c.kafka.RequestSharded(ctx, request) {
-		if shard.Err != nil {
-			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
-				for _, p := range t.Partitions {
-					failures[TopicPartition{t.Topic, p.Partition}] = shard.Err
-				}
-			}
-			continue
-		}
-		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
-			for _, p := range t.Partitions {
-				if p.ErrorCode != 0 {
-					failures[TopicPartition{t.Topic, p.Partition}] = kerr.ErrorForCode(p.ErrorCode)
-				} else if _, isAsked := chosen[t.Topic][p.Partition]; isAsked {
-					out[t.Topic][p.Partition] = p.Offset
-				}
-			}
-		}
-	}
 	for _, t := range chosen.Sorted() {
+		out[t.Topic] = map[int32]int64{}
 		for _, p := range t.Partitions {
-			at := TopicPartition{t.Topic, p}
-			if _, ok := out[t.Topic][p]; !ok {
-				return nil, WrapError("look up offsets of "+at.String(), cmp.Or[error](failures[at], kerr.UnknownTopicOrPartition))
-			}
+			partitions = append(partitions, TopicPartition{t.Topic, p})
 		}
+	}
+	listed := c.listOffsets(ctx, partitions, timestamp)
+	for _, at := range partitions {
+		if err := listed[at].err; err != nil {
+			return nil, WrapError("look up offsets of "+at.String(), err)
+		}
+		out[at.Topic][at.Partition] = listed[at].offset
 	}
 	return out, nil
 }
