@@ -38,6 +38,9 @@ func (c *Client) newLetterWriter(ctx context.Context, topic string) (*letterWrit
 	if err != nil {
 		return nil, err
 	}
+	if err := c.CheckWritable(ctx, topic); err != nil { // a dry run refuses it too
+		return nil, err
+	}
 	limit := producing.FindLimit(ctx, c.kafka, topic)
 	options := append(producing.WatchResponses(c.kafka, limit.NoteResponse), limit.Option(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	producer, err := kgo.NewClient(slices.Concat(c.kafka.Opts(), options)...)

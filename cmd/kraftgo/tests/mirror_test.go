@@ -70,6 +70,9 @@ func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
 	sh.Must(t, "", "topic", "create", "local")
 	sh.Must(t, "x\n", "produce", "local")
 	sh.Fails(t, 2, "read-only copy that mirror old keeps", "topic", "copy", "local", "orders")
+	q := &commandtest.Queue{T: t, Shell: sh, Group: "workers", Letters: "local"}
+	q.WriteLetter("job", "orders", 0)
+	q.Want("group resend GROUP --dead-letter-topic LETTERS --to-topic orders", 2, "read-only copy that mirror old keeps")
 	sh.Fails(t, 2, "old", "mirror", "delete", "old")
 	sh.Fails(t, 2, "does not exist", "mirror", "cutover", "other")
 
