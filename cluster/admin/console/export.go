@@ -244,6 +244,10 @@ func (v *visit) writeExport(ctx context.Context, e export, format string, to io.
 		d.failure = nil
 		var names recordSchemas
 		if decodeForSearch != nil {
+			if may, isUndecoded := e.mayMatch(ctx, r, decodeForSearch); !may && !isUndecoded {
+				err = cmp.Or(err, ctx.Err())
+				return err == nil
+			}
 			names = decodeForSearch(r)
 		}
 		matches := e.filter.MatchesWithin(ctx, r) || matchesAsStored(ctx, &e.filter, r, names, key, value)

@@ -28,20 +28,20 @@ func (v *visit) newSurvey(q *recordQuery, d *decoder) *searchSurvey {
 
 // mayMatch is [recordQuery.mayMatch].
 func (s *searchSurvey) mayMatch(ctx context.Context, r *kgo.Record) bool {
-	may, isUndecoded := s.query.mayMatch(ctx, s.decoder, r)
+	may, isUndecoded := s.query.mayMatch(ctx, r, func(r *kgo.Record) recordSchemas { return s.decoder.decodeAs(ctx, r, s.query.formats) })
 	s.hasUndecoded = s.hasUndecoded || isUndecoded
 	return may
 }
 
 // mayMatch reports whether a record's key and headers match, so that its value is worth decoding, and whether the
 // filter needs a key that it cannot read. It leaves the record as it is.
-func (q *recordQuery) mayMatch(ctx context.Context, d *decoder, r *kgo.Record) (may, isUndecoded bool) {
+func (q *recordQuery) mayMatch(ctx context.Context, r *kgo.Record, decode func(*kgo.Record) recordSchemas) (may, isUndecoded bool) {
 	if q.filter.Key == nil {
 		return q.filter.MayMatch(ctx, r), false
 	}
 	alone, filter := *r, records.Filter{Key: q.filter.Key, Headers: q.filter.Headers}
 	alone.Value = nil
-	names := d.decodeAs(ctx, &alone, q.formats)
+	names := decode(&alone)
 	return filter.MayMatch(ctx, &alone) || matchesAsStored(ctx, &filter, &alone, names, r.Key, nil), q.isUndecoded(&alone, keyPart, names.key)
 }
 
