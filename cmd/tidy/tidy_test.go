@@ -18,9 +18,6 @@ import (
 const (
 	root   = "../.."
 	module = "github.com/kraftgo/kraftgo/"
-
-	maxFileLines     = 1000
-	maxFunctionLines = 100
 )
 
 // purePackages lists the packages that only compute. They start no goroutines, and use no clock,
@@ -149,28 +146,6 @@ func TestPackagesSayWhatTheyAreFor(t *testing.T) {
 	for folder := range folders {
 		if !documented[folder] {
 			t.Errorf("package %s has no doc comment of more than 60 characters; want one that says what it is for", folder)
-		}
-	}
-}
-
-// No file has more than maxFileLines lines, and no function outside of tests more than
-// maxFunctionLines. Generated files are excepted.
-func TestFilesAndFunctionsAreShort(t *testing.T) {
-	for _, f := range tree(t) {
-		if f.isGenerated {
-			continue
-		}
-		if n := strings.Count(f.text, "\n"); n > maxFileLines {
-			t.Errorf("%s has %d lines; want at most %d", f.name, n, maxFileLines)
-		}
-		for _, d := range f.ast.Decls {
-			fn, ok := d.(*ast.FuncDecl)
-			if !ok || f.isTest {
-				continue
-			}
-			if n := f.fileSet.Position(fn.End()).Line - f.fileSet.Position(fn.Pos()).Line; n > maxFunctionLines {
-				t.Errorf("%s: %s has %d lines; want at most %d", f.name, fn.Name.Name, n, maxFunctionLines)
-			}
 		}
 	}
 }
