@@ -45,8 +45,7 @@ func manualSections(page string) (out []manualSection) {
 	return out
 }
 
-// manualSectionText returns the section of a page that has this anchor, with its subsections. For
-// the anchor of a section that has moved, it returns the section at its present place.
+// manualSectionText returns the section of a page that has this anchor, with its subsections.
 func manualSectionText(page, anchor string) (string, error) {
 	sections := manualSections(page)
 	if i := slices.IndexFunc(sections, func(s manualSection) bool { return s.address() == page+"#"+anchor }); i >= 0 {
@@ -58,9 +57,6 @@ func manualSectionText(page, anchor string) (string, error) {
 			text += s.text
 		}
 		return text, nil
-	}
-	if page, anchor, ok := strings.Cut(movedSections[page+"#"+anchor], "#"); ok {
-		return manualSectionText(page, anchor)
 	}
 	return "", fmt.Errorf("page %s has no section %q; 'kraftgo manual --search WORD' finds sections", page, anchor)
 }

@@ -87,32 +87,6 @@ func TestManualPrintsOneSection(t *testing.T) {
 	}
 }
 
-// Links to the sections that the page operations had in releases lead to their present places.
-func TestReleasedLinksToOperationsWork(t *testing.T) {
-	t.Parallel()
-	sh := commandtest.NewShell(t)
-	for _, anchor := range strings.Fields(`install debian addresses-of-a-node nodes-on-several-machines containers-and-services
-		the-process-begins-twice rolling-restarts upgrade-the-program add-a-node more-replicas-for-a-topic take-a-node-out several-disks
-		compacted-topics replace-a-node recover-a-lost-quorum full-hanging-and-damaged-disks damaged-records the-files-of-a-stopped-node
-		is-the-cluster-well is-it-set-up-well which-consumer-is-behind probes metrics logs names-from-clients report-a-fault
-		compare-replicas who-may-do-what users-acls-and-quotas`) {
-		sh.Must(t, "", "manual", "operations#"+anchor)
-	}
-	if got := sh.Must(t, "", "manual", "operations#who-may-do-what"); !strings.HasPrefix(got, "## Authorization") {
-		t.Errorf("got\n%s\nwant the section Authorization", got)
-	}
-}
-
-func TestEachMovedSectionHasAPlace(t *testing.T) {
-	t.Parallel()
-	for former := range movedSections {
-		page, anchor, _ := strings.Cut(former, "#")
-		if _, err := manualSectionText(page, anchor); err != nil {
-			t.Errorf("%s: %v", former, err)
-		}
-	}
-}
-
 func TestAnEscapedBarStaysInItsCell(t *testing.T) {
 	t.Parallel()
 	if got := splitRow(` a | 'b\|c' |`); !slices.Equal(got, []string{"a", "'b|c'"}) {
