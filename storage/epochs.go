@@ -155,11 +155,6 @@ func (l *Log) EpochStarts(n int) []wire.EpochStart {
 	return out
 }
 
-// Reigns is the former name of [Log.EpochStarts].
-//
-// Deprecated: use [Log.EpochStarts].
-func (l *Log) Reigns(n int) []wire.EpochStart { return l.EpochStarts(n) }
-
 // EpochAt returns the leader epoch of the record at an offset. For an offset at or past End, it
 // returns the latest known epoch. It returns wire.NoLeaderEpoch if the log knows no epoch that
 // starts at or below the offset.

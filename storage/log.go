@@ -119,11 +119,6 @@ type OpenReport struct {
 	Suspect   string // why the replica is suspect; empty: it is not suspect
 }
 
-// Recovery is the former name of [OpenReport].
-//
-// Deprecated: use [OpenReport].
-type Recovery = OpenReport
-
 // Options returns the current settings.
 func (l *Log) Options() Options {
 	l.mu.Lock()
@@ -246,11 +241,6 @@ func (l *Log) MarkSuspect(reason string) error {
 	}
 	return nil
 }
-
-// Distrust is the former name of [Log.MarkSuspect].
-//
-// Deprecated: use [Log.MarkSuspect].
-func (l *Log) Distrust(reason string) error { return l.MarkSuspect(reason) }
 
 // DamagedLate reports whether damage was found after the log was opened. The [OpenReport] does not
 // mention such damage.

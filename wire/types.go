@@ -24,11 +24,6 @@ type EpochStart struct {
 	Start Offset      `json:"Start"`
 }
 
-// Reign is an alias of [EpochStart].
-//
-// Deprecated: use [EpochStart].
-type Reign = EpochStart
-
 // PartitionEpoch counts the changes of a partition's registration (leader, ISR, replicas) in the
 // metadata, from 0.
 type PartitionEpoch int32

@@ -50,25 +50,13 @@ type Options struct {
 	MayOverlap func() bool
 	// OnFault is called once, when a write or the sync of a new file has failed. It may be nil.
 	OnFault func(error)
-
-	// Deprecated: use DirectoryID. Directory counts only if that is zero.
-	Directory wire.UUID
-	// Deprecated: use MaxBytes. Limit counts only if that is zero.
-	Limit int64
-	// Deprecated: use MinFileBytes. Smallest counts only if that is zero.
-	Smallest int64
-	// Deprecated: use MaxFileBytes. Largest counts only if that is zero.
-	Largest int64
-	// Deprecated: use MaxClients. Clients counts only if that is zero.
-	Clients int
 }
 
 func (o Options) withDefaults() Options {
-	o.DirectoryID = cmp.Or(o.DirectoryID, o.Directory)
-	o.MaxBytes = max(cmp.Or(o.MaxBytes, o.Limit, 256<<20), 64<<10)
-	o.MinFileBytes = min(cmp.Or(o.MinFileBytes, o.Smallest, 4<<20), o.MaxBytes/2) &^ (blockSize - 1)
-	o.MaxFileBytes = max(min(cmp.Or(o.MaxFileBytes, o.Largest, 32<<20), o.MaxBytes/2, maxFileSize-blockSize)&^(blockSize-1), o.MinFileBytes)
-	o.MaxClients = cmp.Or(o.MaxClients, o.Clients, 4096)
+	o.MaxBytes = max(cmp.Or(o.MaxBytes, 256<<20), 64<<10)
+	o.MinFileBytes = min(cmp.Or(o.MinFileBytes, 4<<20), o.MaxBytes/2) &^ (blockSize - 1)
+	o.MaxFileBytes = max(min(cmp.Or(o.MaxFileBytes, 32<<20), o.MaxBytes/2, maxFileSize-blockSize)&^(blockSize-1), o.MinFileBytes)
+	o.MaxClients = cmp.Or(o.MaxClients, 4096)
 	if o.MayOverlap == nil {
 		o.MayOverlap = func() bool { return false }
 	}
@@ -185,11 +173,6 @@ func New(o Options) *Log {
 	l.running.Go(l.runWriter)
 	return l
 }
-
-// Open is [New].
-//
-// Deprecated: use [New].
-func Open(o Options) *Log { return New(o) }
 
 // Close waits for the writes in flight, and stops the writers. Bytes that were added and not yet
 // written do not become durable. The files stay on disk.
