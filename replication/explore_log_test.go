@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -84,8 +85,8 @@ func (l *toyLog) endOf(epoch wire.LeaderEpoch) (wire.LeaderEpoch, wire.Offset) {
 	return l.epochs[i-1].epoch, l.epochs[i].start
 }
 
-func (l *toyLog) position() Position {
-	p := Position{Offset: l.end(), LastEpoch: wire.NoLeaderEpoch}
+func (l *toyLog) position() logcopy.Position {
+	p := logcopy.Position{Offset: l.end(), LastEpoch: wire.NoLeaderEpoch}
 	if len(l.records) > 0 {
 		p.LastEpoch = l.records[len(l.records)-1].epoch
 	}

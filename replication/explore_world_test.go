@@ -80,13 +80,13 @@ type toyFetch struct {
 	to          int8             // index of the leader
 	brokerEpoch wire.BrokerEpoch // of the follower
 	epoch       wire.LeaderEpoch
-	at          Position
+	at          logcopy.Position
 }
 
 // toyResponse is the response to a toyFetch.
 type toyResponse struct {
 	epoch       wire.LeaderEpoch
-	fetchedFrom Position
+	fetchedFrom logcopy.Position
 	response    Response
 	records     []toyRecord
 }

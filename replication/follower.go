@@ -6,9 +6,6 @@ import (
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )
 
-// Position is the position from which a follower fetches.
-type Position = logcopy.Position
-
 // Response is a leader's response to a fetch, for one partition.
 type Response struct {
 	Code          wire.ErrorCode
@@ -127,9 +124,9 @@ const noOffset wire.Offset = -1
 
 // FetchPosition returns the position to fetch from: p, which is the end of the follower's log, or
 // noOffset while the log is suspect.
-func (f *Follower) FetchPosition(p Position) Position {
+func (f *Follower) FetchPosition(p logcopy.Position) logcopy.Position {
 	if f.mustRefetch {
-		return Position{Offset: noOffset, LastEpoch: wire.NoLeaderEpoch}
+		return logcopy.Position{Offset: noOffset, LastEpoch: wire.NoLeaderEpoch}
 	}
 	return p
 }
@@ -143,7 +140,7 @@ func (f *Follower) RequireRefetch() { f.mustRefetch, f.validated = true, false }
 // HandleResponse returns what to do with the response to a fetch. The fetch was sent in the given
 // leader epoch, from the position fetchedFrom. The parameter log is the follower's log as it is
 // now. Package logcopy decides what happens to the log.
-func (f *Follower) HandleResponse(epoch wire.LeaderEpoch, fetchedFrom Position, r Response, log logcopy.Receiver) Action {
+func (f *Follower) HandleResponse(epoch wire.LeaderEpoch, fetchedFrom logcopy.Position, r Response, log logcopy.Receiver) Action {
 	if epoch != f.epoch {
 		return Action{Kind: Ignore}
 	}

@@ -26,7 +26,7 @@ func epochEnds(end wire.Offset, epochs ...[2]int64) logcopy.EpochEnds {
 }
 
 // followerLog returns the state of a follower's log that was never compacted.
-func followerLog(start wire.Offset, end Position, ends logcopy.EpochEnds) logcopy.Receiver {
+func followerLog(start wire.Offset, end logcopy.Position, ends logcopy.EpochEnds) logcopy.Receiver {
 	return logcopy.Receiver{Start: start, End: end, Ends: ends}
 }
 
@@ -46,7 +46,7 @@ func TestFollowerTruncatesToWhereTheLogsDiverge(t *testing.T) {
 		{"the follower's log has only newer epochs", Response{Diverges: true, DivergingEpoch: 0, DivergingEnd: 10}, epochEnds(100, [2]int64{1, 20}), 20},
 	} {
 		f := NewFollower(7, false)
-		a := f.HandleResponse(7, Position{Offset: 100, LastEpoch: 3}, c.response, followerLog(20, Position{Offset: 100, LastEpoch: 3}, c.ends))
+		a := f.HandleResponse(7, logcopy.Position{Offset: 100, LastEpoch: 3}, c.response, followerLog(20, logcopy.Position{Offset: 100, LastEpoch: 3}, c.ends))
 		if a.Kind != Truncate || a.Offset != c.want || f.Validated() {
 			t.Errorf("%s: got %+v, want Truncate to %d", c.name, a, c.want)
 		}
@@ -58,10 +58,10 @@ func TestFollowerTruncatesToWhereTheLogsDiverge(t *testing.T) {
 func TestFollowerAdoptsTheWatermarkOnlyWhenLogsAgree(t *testing.T) {
 	f := NewFollower(7, false)
 	ends := epochEnds(100, [2]int64{3, 0})
-	if a := f.HandleResponse(7, Position{Offset: 100, LastEpoch: 3}, Response{Diverges: true, DivergingEpoch: 3, DivergingEnd: 50, HighWatermark: 90}, followerLog(0, Position{Offset: 100, LastEpoch: 3}, ends)); a.HighWatermark != 0 || f.Validated() {
+	if a := f.HandleResponse(7, logcopy.Position{Offset: 100, LastEpoch: 3}, Response{Diverges: true, DivergingEpoch: 3, DivergingEnd: 50, HighWatermark: 90}, followerLog(0, logcopy.Position{Offset: 100, LastEpoch: 3}, ends)); a.HighWatermark != 0 || f.Validated() {
 		t.Fatalf("response with a divergence: %+v; want no high watermark", a)
 	}
-	if a := f.HandleResponse(7, Position{Offset: 50, LastEpoch: 3}, Response{HighWatermark: 90, LogStart: 5, RecordBytes: 10, FirstBatchStart: 50}, followerLog(0, Position{Offset: 50, LastEpoch: 3}, ends)); a.Kind != Append || a.HighWatermark != 90 || a.LogStart != 5 || !f.Validated() {
+	if a := f.HandleResponse(7, logcopy.Position{Offset: 50, LastEpoch: 3}, Response{HighWatermark: 90, LogStart: 5, RecordBytes: 10, FirstBatchStart: 50}, followerLog(0, logcopy.Position{Offset: 50, LastEpoch: 3}, ends)); a.Kind != Append || a.HighWatermark != 90 || a.LogStart != 5 || !f.Validated() {
 		t.Fatalf("response with records: %+v; want Append with the leader's high watermark and log start", a)
 	}
 }
@@ -70,17 +70,17 @@ func TestFollowerAdoptsTheWatermarkOnlyWhenLogsAgree(t *testing.T) {
 // fetch. Records from before the end of its log are an error.
 func TestFollowerIgnoresOutdatedResponses(t *testing.T) {
 	f := NewFollower(7, false)
-	if a := f.HandleResponse(6, Position{Offset: 100, LastEpoch: 3}, Response{}, followerLog(0, Position{Offset: 100, LastEpoch: 3}, nil)); a.Kind != Ignore {
+	if a := f.HandleResponse(6, logcopy.Position{Offset: 100, LastEpoch: 3}, Response{}, followerLog(0, logcopy.Position{Offset: 100, LastEpoch: 3}, nil)); a.Kind != Ignore {
 		t.Fatalf("response of another epoch: %+v, want Ignore", a)
 	}
-	if a := f.HandleResponse(7, Position{Offset: 90, LastEpoch: 3}, Response{}, followerLog(0, Position{Offset: 100, LastEpoch: 3}, nil)); a.Kind != Ignore {
+	if a := f.HandleResponse(7, logcopy.Position{Offset: 90, LastEpoch: 3}, Response{}, followerLog(0, logcopy.Position{Offset: 100, LastEpoch: 3}, nil)); a.Kind != Ignore {
 		t.Fatalf("response for another position: %+v, want Ignore", a)
 	}
 	diverging := Response{Diverges: true, DivergingEpoch: 3, DivergingEnd: 99}
-	if a := f.HandleResponse(7, Position{Offset: 100, LastEpoch: 3}, diverging, followerLog(0, Position{Offset: 100, LastEpoch: 7}, epochEnds(100, [2]int64{3, 0}, [2]int64{7, 99}))); a.Kind != Ignore {
+	if a := f.HandleResponse(7, logcopy.Position{Offset: 100, LastEpoch: 3}, diverging, followerLog(0, logcopy.Position{Offset: 100, LastEpoch: 7}, epochEnds(100, [2]int64{3, 0}, [2]int64{7, 99}))); a.Kind != Ignore {
 		t.Fatalf("response for a log that ended at the same offset with another record: %+v, want Ignore", a)
 	}
-	if a := f.HandleResponse(7, Position{Offset: 100, LastEpoch: 3}, Response{RecordBytes: 10, FirstBatchStart: 99}, followerLog(0, Position{Offset: 100, LastEpoch: 3}, nil)); a.Kind != Fail {
+	if a := f.HandleResponse(7, logcopy.Position{Offset: 100, LastEpoch: 3}, Response{RecordBytes: 10, FirstBatchStart: 99}, followerLog(0, logcopy.Position{Offset: 100, LastEpoch: 3}, nil)); a.Kind != Fail {
 		t.Fatalf("records from before the log end: %+v, want Fail", a)
 	}
 }
@@ -95,14 +95,14 @@ func TestAnEmptyLogBeginsWithAWholeBatch(t *testing.T) {
 	r := Response{HighWatermark: 140, LogStart: 100, RecordBytes: 10, FirstBatchStart: 82, FirstBatchLast: 120}
 	f := NewFollower(7, false)
 	want := Action{Kind: AppendFrom, Offset: 82, HighWatermark: 140, LogStart: 100}
-	if got := f.HandleResponse(7, Position{Offset: 100, LastEpoch: wire.NoLeaderEpoch}, r, followerLog(100, Position{Offset: 100, LastEpoch: wire.NoLeaderEpoch}, nil)); got != want || !f.Validated() {
+	if got := f.HandleResponse(7, logcopy.Position{Offset: 100, LastEpoch: wire.NoLeaderEpoch}, r, followerLog(100, logcopy.Position{Offset: 100, LastEpoch: wire.NoLeaderEpoch}, nil)); got != want || !f.Validated() {
 		t.Errorf("empty log: got %+v, validated %v; want %+v and validated", got, f.Validated(), want)
 	}
-	if got := NewFollower(7, false).HandleResponse(7, Position{Offset: 100, LastEpoch: 3}, r, followerLog(90, Position{Offset: 100, LastEpoch: 3}, nil)); got.Kind != ClearLog {
+	if got := NewFollower(7, false).HandleResponse(7, logcopy.Position{Offset: 100, LastEpoch: 3}, r, followerLog(90, logcopy.Position{Offset: 100, LastEpoch: 3}, nil)); got.Kind != ClearLog {
 		t.Errorf("log with records: %+v, want ClearLog", got)
 	}
 	r.FirstBatchLast = 99
-	if got := NewFollower(7, false).HandleResponse(7, Position{Offset: 100, LastEpoch: wire.NoLeaderEpoch}, r, followerLog(100, Position{Offset: 100, LastEpoch: wire.NoLeaderEpoch}, nil)); got.Kind != Fail {
+	if got := NewFollower(7, false).HandleResponse(7, logcopy.Position{Offset: 100, LastEpoch: wire.NoLeaderEpoch}, r, followerLog(100, logcopy.Position{Offset: 100, LastEpoch: wire.NoLeaderEpoch}, nil)); got.Kind != Fail {
 		t.Errorf("batch that ends before the log start: %+v, want Fail", got)
 	}
 }
@@ -113,14 +113,14 @@ func TestWhichLogsAreEmptiedAfterOutOfRange(t *testing.T) {
 	outOfRange := wire.ErrOffsetOutOfRange
 	for _, c := range []struct {
 		name        string
-		fetchedFrom Position
+		fetchedFrom logcopy.Position
 		start       wire.Offset // start of the leader's log
 		want        Action
 	}{
-		{"the leader's log starts after the follower's end", Position{Offset: 100, LastEpoch: 3}, 150, Action{Kind: ClearLog, Offset: 150}},
-		{"the follower's log is empty, and past the end of the leader's", Position{Offset: 100, LastEpoch: wire.NoLeaderEpoch}, 10, Action{Kind: ClearLog, Offset: 10}},
-		{"the leader's log starts before the follower's end, and the follower has records", Position{Offset: 100, LastEpoch: 3}, 50, Action{Kind: Retry}},
-		{"the response has no log start", Position{Offset: 100, LastEpoch: 3}, -1, Action{Kind: Retry}},
+		{"the leader's log starts after the follower's end", logcopy.Position{Offset: 100, LastEpoch: 3}, 150, Action{Kind: ClearLog, Offset: 150}},
+		{"the follower's log is empty, and past the end of the leader's", logcopy.Position{Offset: 100, LastEpoch: wire.NoLeaderEpoch}, 10, Action{Kind: ClearLog, Offset: 10}},
+		{"the leader's log starts before the follower's end, and the follower has records", logcopy.Position{Offset: 100, LastEpoch: 3}, 50, Action{Kind: Retry}},
+		{"the response has no log start", logcopy.Position{Offset: 100, LastEpoch: 3}, -1, Action{Kind: Retry}},
 	} {
 		if a := NewFollower(7, false).HandleResponse(7, c.fetchedFrom, Response{Code: outOfRange, LogStart: c.start}, followerLog(0, c.fetchedFrom, nil)); a != c.want {
 			t.Errorf("%s: %+v, want %+v", c.name, a, c.want)
@@ -135,7 +135,7 @@ func TestWhichLogsAreEmptiedAfterOutOfRange(t *testing.T) {
 // emptied, and be elected.
 func TestSuspectLogIsFetchedAgain(t *testing.T) {
 	f := NewFollower(7, true)
-	logEnd, fetchedFrom := Position{Offset: 100, LastEpoch: 3}, Position{Offset: noOffset, LastEpoch: wire.NoLeaderEpoch}
+	logEnd, fetchedFrom := logcopy.Position{Offset: 100, LastEpoch: 3}, logcopy.Position{Offset: noOffset, LastEpoch: wire.NoLeaderEpoch}
 	if q := f.FetchPosition(logEnd); q != fetchedFrom {
 		t.Fatalf("fetch position of a suspect log: %+v, want an offset that no log has", q)
 	}
@@ -156,7 +156,7 @@ func TestSuspectLogIsFetchedAgain(t *testing.T) {
 		t.Fatalf("fetch position of a suspect log: %+v, want an offset that no log has", q)
 	}
 	refuseWithStart()
-	if q := f.FetchPosition(Position{Offset: 30, LastEpoch: wire.NoLeaderEpoch}); q.Offset != 30 {
+	if q := f.FetchPosition(logcopy.Position{Offset: 30, LastEpoch: wire.NoLeaderEpoch}); q.Offset != 30 {
 		t.Fatalf("fetch position after the log was emptied: %+v, want offset 30", q)
 	}
 }
@@ -168,7 +168,7 @@ func TestSuspectLogIsFetchedAgain(t *testing.T) {
 func TestALogThatDivergesBelowTheLeadersStartIsEmptied(t *testing.T) {
 	r := Response{LogStart: 1, Diverges: true, DivergingEpoch: 0, DivergingEnd: 1, FirstBatchStart: -1, FirstBatchLast: -1}
 	ends := func(wire.LeaderEpoch) (wire.LeaderEpoch, wire.Offset) { return 0, 3 }
-	if got := NewFollower(7, false).HandleResponse(7, Position{Offset: 3, LastEpoch: 0}, r, followerLog(0, Position{Offset: 3, LastEpoch: 0}, ends)); got != (Action{Kind: ClearLog, Offset: 1}) {
+	if got := NewFollower(7, false).HandleResponse(7, logcopy.Position{Offset: 3, LastEpoch: 0}, r, followerLog(0, logcopy.Position{Offset: 3, LastEpoch: 0}, ends)); got != (Action{Kind: ClearLog, Offset: 1}) {
 		t.Errorf("%+v, want ClearLog at 1", got)
 	}
 }
@@ -178,7 +178,7 @@ func TestALogThatDivergesBelowTheLeadersStartIsEmptied(t *testing.T) {
 // divergence, since it has deleted the epochs that would show it. If the follower did not empty its
 // log, it would get the batch again and again, and could not append it.
 func TestALogThatEndsWithinABatchIsEmptied(t *testing.T) {
-	at := Position{Offset: 115, LastEpoch: 6}
+	at := logcopy.Position{Offset: 115, LastEpoch: 6}
 	got := NewFollower(8, false).HandleResponse(8, at, Response{HighWatermark: 145, LogStart: 115, RecordBytes: 181, FirstBatchStart: 113, FirstBatchLast: 115}, followerLog(71, at, nil))
 	if want := (Action{Kind: ClearLog, Offset: 115}); got != want {
 		t.Errorf("%+v, want ClearLog at 115", got)
@@ -188,14 +188,14 @@ func TestALogThatEndsWithinABatchIsEmptied(t *testing.T) {
 func TestALostStartSpreadsToNoFollower(t *testing.T) {
 	outOfRange := Response{Code: wire.ErrOffsetOutOfRange, LogStart: 100} // the leader's files begin there
 	for _, start := range []wire.Offset{50, 100, 150} {
-		f, log := NewFollower(3, true), logcopy.Receiver{Start: start, End: Position{Offset: 200, LastEpoch: 2}, MissesOnlyStart: true}
+		f, log := NewFollower(3, true), logcopy.Receiver{Start: start, End: logcopy.Position{Offset: 200, LastEpoch: 2}, MissesOnlyStart: true}
 		if a := f.HandleResponse(3, f.FetchPosition(log.End), outOfRange, log); a.Kind != Retry || f.FetchPosition(log.End) != log.End {
 			t.Errorf("a follower whose own files begin at %d gets %+v, and fetches from %v; want it to keep its log", start, a, f.FetchPosition(log.End))
 		}
 	}
 	for _, isTiered := range []bool{false, true} {
 		for leaderStart, wantMissing := range map[wire.Offset]bool{0: true, 100: false} {
-			f, log := NewFollower(3, false), logcopy.Receiver{End: Position{LastEpoch: wire.NoLeaderEpoch}}
+			f, log := NewFollower(3, false), logcopy.Receiver{End: logcopy.Position{LastEpoch: wire.NoLeaderEpoch}}
 			if a := f.HandleResponse(3, log.End, outOfRange, log); a.Kind != ClearLog || a.Offset != 100 {
 				t.Fatalf("an empty follower gets %+v, want to begin at 100", a)
 			}

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/wal"
@@ -289,7 +290,7 @@ func (l *Log) writeLocked(batches []byte, end wire.Offset, held bool, epochs []w
 	for _, c := range l.mu.staging.completed {
 		stable := l.transactions.complete(c)
 		if c.aborted {
-			if err := s.AddAborted(segment.AbortedEntry{ProducerID: c.id, First: c.first, Last: c.last, LastStable: stable}); err != nil {
+			if err := s.AddAborted(format.AbortedEntry{ProducerID: c.id, First: c.first, Last: c.last, LastStable: stable}); err != nil {
 				return l.fail(err)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/storage/clean"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -415,9 +416,9 @@ func (c compactor) allAborted() (all []clean.AbortedTransaction, err error) {
 }
 
 // toEntries returns the entries of a .txnindex file for aborted transactions.
-func toEntries(list []clean.AbortedTransaction) (entries []segment.AbortedEntry) {
+func toEntries(list []clean.AbortedTransaction) (entries []format.AbortedEntry) {
 	for _, a := range list {
-		entries = append(entries, segment.AbortedEntry(a))
+		entries = append(entries, format.AbortedEntry(a))
 	}
 	return entries
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -19,7 +20,7 @@ func TestReadsDuringAppendsAndSyncs(t *testing.T) {
 	const batches, readers = 3000, 3
 	c := testConfig(vfs.OS, &testKeeper{})
 	c.Dir, c.Schedule = t.TempDir()+"/t-0", nil
-	c.Files = NewFileCache(vfs.OS, 2) // so small that files are often closed and opened again
+	c.Files = segment.NewFileCache(vfs.OS, 2) // so small that files are often closed and opened again
 	var mu sync.Mutex
 	durable := wire.Offset(0)
 	c.OnDurable = func(o wire.Offset) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/storage/clean"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -12,7 +13,7 @@ import (
 // logOfManyFiles returns a log with one record in each segment.
 func logOfManyFiles(t *testing.T, segments, capacity int) *Log {
 	c := testConfig(testFS(t), &testKeeper{})
-	c.Files = NewFileCache(c.FS, capacity)
+	c.Files = segment.NewFileCache(c.FS, capacity)
 	l, _, err := Open(c, Options{SegmentBytes: 1024})
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +75,7 @@ func TestIdleFilesAreClosedWhenDescriptorsRunOut(t *testing.T) {
 
 func TestACleaningJoinsOnlySegmentsWhoseFilesFit(t *testing.T) {
 	c := newCompactedLog(t, testFS(t), 1)
-	c.log.config.Files = NewFileCache(c.log.config.FS, 8)
+	c.log.config.Files = segment.NewFileCache(c.log.config.FS, 8)
 	most := c.log.config.Files.MaxHeldSegments()
 	for len(c.log.currentSegments()) < most+5 {
 		c.append()

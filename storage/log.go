@@ -463,7 +463,7 @@ func (c Config) withDefaults() Config {
 		c.FS = vfs.OS
 	}
 	if c.Files == nil {
-		c.Files = NewFileCache(c.FS, 0)
+		c.Files = segment.NewFileCache(c.FS, 0)
 	}
 	if c.Now == nil {
 		c.Now = time.Now

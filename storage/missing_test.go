@@ -56,7 +56,7 @@ func committedBatches(t *testing.T, l *Log) (offsets []wire.Offset) {
 		if part.Slice.Release(); err != nil {
 			t.Fatal(err)
 		}
-		isAborted := slices.ContainsFunc(part.Aborted, func(a AbortedTransaction) bool {
+		isAborted := slices.ContainsFunc(part.Aborted, func(a segment.AbortedTransaction) bool {
 			return a.ProducerID == h.ProducerID() && a.FirstOffset <= h.BaseOffset()
 		})
 		if from = h.NextOffset(); !isAborted && !h.Control() && h.Count() > 0 {

@@ -42,7 +42,7 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	l.wal = walWriter{log: l, minWriteback: minWritebackOf(c.Dir), walEnd: noOffset, durableByDeletion: noOffset}
 	l.snapshots = snapshotFiles{fs: c.FS, dir: c.Dir, checkpoint: noOffset}
 	l.suspect = suspectMark{log: l, damagedAt: noOffset}
-	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, AddsChecksums: c.AddsChecksums, FindAborted: func(s *segment.Segment) ([]segment.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
+	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, AddsChecksums: c.AddsChecksums, FindAborted: func(s *segment.Segment) ([]format.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
 	l.compacted.fs, l.compacted.dir, l.epochEnds = c.FS, c.Dir, l.EpochEndOffset
 	l.observe()
 	l.missingFrom.Store(int64(noOffset))

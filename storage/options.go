@@ -131,7 +131,7 @@ type Config struct {
 	// Without Listed, Open fails with [ErrWrongTopic].
 	Listed bool
 	// Files is the cache of open files that all logs share. nil: a cache for this log alone.
-	Files *FileCache
+	Files *segment.FileCache
 	// Kept is what the log directory remembered of this log.
 	Kept Kept
 	// Keeper remembers this log's offsets for the next start. nil: they are not remembered.

@@ -159,7 +159,7 @@ func TestLastStableOffsetIsBelowOpenTransactions(t *testing.T) {
 		t.Fatal("HasOpenTransaction returned true for an aborted transaction, want false")
 	}
 	aborted, err := l.AbortedTransactions(0, 5)
-	if err != nil || len(aborted) != 1 || aborted[0] != (AbortedTransaction{ProducerID: 1, FirstOffset: 1}) {
+	if err != nil || len(aborted) != 1 || aborted[0] != (segment.AbortedTransaction{ProducerID: 1, FirstOffset: 1}) {
 		t.Fatalf("AbortedTransactions(0, 5) returned %+v, %v; want the one of producer 1, from offset 1", aborted, err)
 	}
 	if aborted, err = l.AbortedTransactions(4, 5); err != nil || len(aborted) != 0 {

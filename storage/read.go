@@ -247,7 +247,7 @@ func (v Tiers) whyAbsent(o wire.Offset) wire.ErrorCode {
 
 // ReadCommitted is [Log.Read] for a read_committed consumer: it also returns the aborted
 // transactions that have records in the slice. upTo must not be above the last stable offset.
-func (l *Log) ReadCommitted(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch bool) (Slice, []AbortedTransaction, wire.ErrorCode, error) {
+func (l *Log) ReadCommitted(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch bool) (Slice, []segment.AbortedTransaction, wire.ErrorCode, error) {
 	for {
 		segments := l.segments.Load()
 		slice, code, err := l.Read(from, maxBytes, upTo, minOneBatch)
@@ -268,9 +268,9 @@ func (l *Log) ReadCommitted(from wire.Offset, maxBytes int, upTo wire.Offset, mi
 // AbortedTransactions returns the aborted transactions that have records in [from, upTo) now. A
 // cleaning removes these records together with their entries. So the result may not fit a slice
 // that was read earlier, and [Log.ReadCommitted] returns both.
-func (l *Log) AbortedTransactions(from, upTo wire.Offset) ([]AbortedTransaction, error) {
+func (l *Log) AbortedTransactions(from, upTo wire.Offset) ([]segment.AbortedTransaction, error) {
 	segments := l.currentSegments()
-	var list []AbortedTransaction
+	var list []segment.AbortedTransaction
 	for i := max(findSegment(segments, from), 0); i < len(segments); i++ {
 		var done bool
 		var err error

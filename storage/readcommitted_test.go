@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/storage/clean"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -100,7 +101,7 @@ func readCommittedValues(t testing.TB, l *Log, maxBytes int) map[string]string {
 			h := batch.Header(b)
 			h, b = h[:h.Size()], b[h.Size():]
 			at = h.NextOffset()
-			aborted = slices.DeleteFunc(aborted, func(a AbortedTransaction) bool {
+			aborted = slices.DeleteFunc(aborted, func(a segment.AbortedTransaction) bool {
 				isAborting[a.ProducerID] = isAborting[a.ProducerID] || a.FirstOffset < at
 				return a.FirstOffset < at
 			})

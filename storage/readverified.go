@@ -3,19 +3,15 @@ package storage
 import (
 	"fmt"
 
-	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
-
-// DamageError is the error of [Log.ReadVerified] for damaged batches. It has their range.
-type DamageError = segment.DamageError
 
 // ReadVerified is [Log.Read] for a caller that derives state from the batches. It returns a copy of
 // about maxBytes, with at least one batch if there is any. Their checksums and offsets are verified.
 // No checksum covers a batch's leader epoch, so each gets the one that the log has for its offset.
 //
-// The batches end before the first damage. If that is at `from`, the error wraps a [*DamageError],
+// The batches end before the first damage. If that is at `from`, the error wraps a [*segment.DamageError],
 // and a read from its end continues behind it.
 func (l *Log) ReadVerified(from wire.Offset, maxBytes int, upTo wire.Offset) ([]byte, wire.ErrorCode, error) {
 	for {

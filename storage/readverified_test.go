@@ -12,11 +12,11 @@ import (
 )
 
 // readPastDamage reads a log from an offset on, and goes on behind damage.
-func readPastDamage(t *testing.T, l *Log, from wire.Offset, maxBytes int) (batches []batch.Header, damages []*DamageError) {
+func readPastDamage(t *testing.T, l *Log, from wire.Offset, maxBytes int) (batches []batch.Header, damages []*segment.DamageError) {
 	t.Helper()
 	for from < l.End() {
 		b, code, err := l.ReadVerified(from, maxBytes, l.End())
-		if damage := (*DamageError)(nil); errors.As(err, &damage) && damage.From >= from && damage.To > damage.From {
+		if damage := (*segment.DamageError)(nil); errors.As(err, &damage) && damage.From >= from && damage.To > damage.From {
 			damages, from = append(damages, damage), damage.To
 			continue
 		}

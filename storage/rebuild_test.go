@@ -18,7 +18,7 @@ type rebuiltState struct {
 	end, stable wire.Offset
 	bytes       int64
 	producers   []Producer
-	aborted     []AbortedTransaction
+	aborted     []segment.AbortedTransaction
 }
 
 // Whenever a log rebuilds its state from its batches, a flipped bit either changes nothing, or is

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
@@ -200,7 +201,7 @@ func (w *repairer) copySegment(old *logSegment, m *logcopy.Mending) error {
 	}
 	err = w.copyBatches(out, old, m)
 	after := m.Result()
-	var aborted []segment.AbortedEntry
+	var aborted []format.AbortedEntry
 	if err == nil {
 		aborted, err = w.abortedInNew(out, old, after.CleanedTo)
 	}
@@ -350,7 +351,7 @@ func (w *repairer) checkPart(part *Copied, from wire.Offset, old *logSegment) (e
 // transaction may have begun in an earlier segment, which abortedInNew then must read too. If that
 // segment is damaged, abortedInNew returns the transactions that the index of the old segment has
 // from cleanedTo on. If that index cannot be read either, it returns an error.
-func (w *repairer) abortedInNew(out *segment.Replacement, old *logSegment, cleanedTo wire.Offset) ([]segment.AbortedEntry, error) {
+func (w *repairer) abortedInNew(out *segment.Replacement, old *logSegment, cleanedTo wire.Offset) ([]format.AbortedEntry, error) {
 	s, err := out.WrittenSegment(old.End())
 	if err != nil {
 		return nil, err
@@ -364,5 +365,5 @@ func (w *repairer) abortedInNew(out *segment.Replacement, old *logSegment, clean
 	if oldErr != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(oldEntries, func(e segment.AbortedEntry) bool { return e.Last < cleanedTo }), nil
+	return slices.DeleteFunc(oldEntries, func(e format.AbortedEntry) bool { return e.Last < cleanedTo }), nil
 }

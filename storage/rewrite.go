@@ -83,7 +83,7 @@ func (l *Log) replaceSegments(old []*logSegment, r *segment.Replacement, cuts ui
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if mutant.KeepAbortedEntries.On() { // a mistake that only tests switch on
-		var all []segment.AbortedEntry
+		var all []format.AbortedEntry
 		for _, o := range old {
 			entries, _ := o.AbortedEntries()
 			all = append(all, entries...)

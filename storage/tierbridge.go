@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -30,7 +31,7 @@ type Bridge struct {
 	producers    producerTable
 	transactions transactionTable
 	staged       staging
-	aborted      []segment.AbortedEntry // in out
+	aborted      []format.AbortedEntry // in out
 }
 
 // NewBridge begins a segment from an offset up to the log's first file. The caller calls [Bridge.Close].

@@ -37,7 +37,7 @@ type Request struct {
 // RemotePart is what a [Remote] has read. If it has no batch, the tier has none from the requested offset up to End.
 type RemotePart struct {
 	segment.Range
-	Aborted []AbortedTransaction
+	Aborted []segment.AbortedTransaction
 	// MayLackAborted says that a transaction of the batches may have its marker past the tier.
 	MayLackAborted bool
 	Pending        context.Context
@@ -62,7 +62,7 @@ func (v Tiers) withRemote(f func(Remote) error) error {
 // Part is the result of [Tiers.ReadAny].
 type Part struct {
 	Slice   Slice
-	Aborted []AbortedTransaction
+	Aborted []segment.AbortedTransaction
 	// Pending is not nil if the records are on their way from the bucket. When it is done, the caller reads again.
 	Pending context.Context
 }
@@ -121,7 +121,7 @@ func (v Tiers) readTier(q *Request) (_ Part, isDone bool, err error) {
 		}
 		p.Aborted = append(p.Aborted, later...)
 	}
-	slices.SortFunc(p.Aborted, func(a, b AbortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	slices.SortFunc(p.Aborted, func(a, b segment.AbortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 	p.Aborted = slices.Compact(p.Aborted)
 	return p, true, nil
 }

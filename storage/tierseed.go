@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -21,7 +22,7 @@ type Seed struct {
 }
 
 // ProducersWith returns Seed.Producers for a log of which only the open transactions are known.
-func ProducersWith(open []AbortedTransaction) []byte {
+func ProducersWith(open []segment.AbortedTransaction) []byte {
 	t := producerTable{states: map[wire.ProducerID]*producerState{}}
 	for _, a := range open {
 		p := newProducerState(a.ProducerID)
@@ -90,13 +91,13 @@ func (s Source) Seed() (*Seed, error) {
 // not commit, or it would not note them as aborted.
 func (v Tiers) openAtLocked(start wire.Offset) ([]byte, error) {
 	entries, err := v.AbortedEntries(start, start)
-	var open []AbortedTransaction
+	var open []segment.AbortedTransaction
 	for _, e := range entries {
-		open = append(open, AbortedTransaction{ProducerID: e.ProducerID, FirstOffset: e.First})
+		open = append(open, segment.AbortedTransaction{ProducerID: e.ProducerID, FirstOffset: e.First})
 	}
 	for _, p := range v.log.mu.producers.states {
 		if p.transactionStart != noOffset && p.transactionStart < start {
-			open = append(open, AbortedTransaction{ProducerID: p.id, FirstOffset: p.transactionStart})
+			open = append(open, segment.AbortedTransaction{ProducerID: p.id, FirstOffset: p.transactionStart})
 		}
 	}
 	return ProducersWith(open), err

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -142,16 +143,13 @@ func parseMarker(h batch.Header) (m marker, ok bool) {
 	return m, key.Err() == nil && value.Err() == nil && (markerType == 0 || markerType == 1)
 }
 
-// AbortedTransaction is a transaction whose records a read_committed consumer must drop.
-type AbortedTransaction = segment.AbortedTransaction
-
 // abortedIn finds the transactions whose abort marker is in the segment s, by reading the log. Such
 // a transaction may have begun in an earlier segment. So abortedIn reads the log from its start on,
 // or only the segment if there is a snapshot of the producers at the segment's start.
 //
 // The batches below cleanedTo open no transaction (see producerTable.cleanedTo), so the segments
 // that end there are left out.
-func (l *Log) abortedIn(s *segment.Segment, cleanedTo wire.Offset) (entries []segment.AbortedEntry, err error) {
+func (l *Log) abortedIn(s *segment.Segment, cleanedTo wire.Offset) (entries []format.AbortedEntry, err error) {
 	var transactions transactionTable
 	var staged staging
 	end := s.End()
@@ -173,7 +171,7 @@ func (l *Log) abortedIn(s *segment.Segment, cleanedTo wire.Offset) (entries []se
 
 // replayBatch applies a batch to the producers and the transactions. It returns the transactions
 // that the batch aborts.
-func replayBatch(p *producerTable, t *transactionTable, staged *staging, h batch.Header, nowMs int64) (aborted []segment.AbortedEntry) {
+func replayBatch(p *producerTable, t *transactionTable, staged *staging, h batch.Header, nowMs int64) (aborted []format.AbortedEntry) {
 	if h.ProducerID() == wire.NoProducerID {
 		return nil
 	}
@@ -185,7 +183,7 @@ func replayBatch(p *producerTable, t *transactionTable, staged *staging, h batch
 	}
 	for _, c := range staged.completed {
 		if stable := t.complete(c); c.aborted {
-			aborted = append(aborted, segment.AbortedEntry{ProducerID: c.id, First: c.first, Last: c.last, LastStable: stable})
+			aborted = append(aborted, format.AbortedEntry{ProducerID: c.id, First: c.first, Last: c.last, LastStable: stable})
 		}
 	}
 	return aborted

@@ -3,7 +3,7 @@ package storage
 import (
 	"slices"
 
-	"github.com/kraftgo/kraftgo/storage/segment"
+	"github.com/kraftgo/kraftgo/storage/format"
 )
 
 // repairIndexes writes those index files again that do not fit the batches. All batches must be
@@ -51,7 +51,7 @@ func (c *segmentCheck) runIfRepairable(repair func() error) (repaired bool, err 
 // aborted. checkAborted then only checks whether the entries in the file are valid. If such a
 // segment has no file, it needs none, since the cleaner has removed the records of aborted
 // transactions.
-func (c *segmentCheck) checkAborted() (entries []segment.AbortedEntry, isRight bool, err error) {
+func (c *segmentCheck) checkAborted() (entries []format.AbortedEntry, isRight bool, err error) {
 	l, s := c.log, c.segment
 	stored, exists, isValid, err := s.ReadAborted()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -21,7 +22,7 @@ const scanBytes = 4 << 20
 // part is what a scan has read from a log.
 type part struct {
 	batches []batch.Header
-	aborted []storage.AbortedTransaction
+	aborted []segment.AbortedTransaction
 }
 
 // A scanner reads a log from an offset on, or from its start if that is higher. An empty part is the last.
@@ -120,7 +121,7 @@ func (s *sourceScan) fetch(ctx context.Context) (p part, err error) {
 		return p, errors.New(silenceText(s.from, s.end, true))
 	}
 	for _, t := range a.AbortedTransactions {
-		p.aborted = append(p.aborted, storage.AbortedTransaction{ProducerID: wire.ProducerID(t.ProducerID), FirstOffset: wire.Offset(t.FirstOffset)})
+		p.aborted = append(p.aborted, segment.AbortedTransaction{ProducerID: wire.ProducerID(t.ProducerID), FirstOffset: wire.Offset(t.FirstOffset)})
 	}
 	s.isAtEnd = s.from >= s.end
 	s.pace(ctx, len(a.RecordBatches))
@@ -156,7 +157,7 @@ func visitCommitted(ctx context.Context, s scanner, visit func(h batch.Header, r
 		if err != nil || len(p.batches) == 0 {
 			return err
 		}
-		slices.SortFunc(p.aborted, func(a, b storage.AbortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+		slices.SortFunc(p.aborted, func(a, b segment.AbortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 		isAborted := map[wire.ProducerID]bool{}
 		for _, h := range p.batches {
 			for ; len(p.aborted) > 0 && p.aborted[0].FirstOffset <= h.LastOffset(); p.aborted = p.aborted[1:] {

@@ -10,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )
@@ -94,7 +95,7 @@ func (j *Journal) Read(p wire.TopicIDPartition, from wire.Offset, maxBytes int) 
 		return readUnverified(partition, from, maxBytes)
 	}
 	batches, code, err := partition.Log().ReadVerified(from, maxBytes, partition.HighWatermark())
-	if damage := (*storage.DamageError)(nil); errors.As(err, &damage) {
+	if damage := (*segment.DamageError)(nil); errors.As(err, &damage) {
 		j.repairs.Check(p, damage.From)
 	}
 	if code != wire.ErrNone {

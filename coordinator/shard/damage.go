@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/kv"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -32,7 +32,7 @@ type skippedDamage struct {
 
 // skippedRange is one damaged range.
 type skippedRange struct {
-	storage.DamageError
+	segment.DamageError
 	undecided map[string]bool // the keys of the transactions whose markers may be in the range
 }
 
@@ -81,7 +81,7 @@ func (s *Shard) IsDamaged(key []byte) bool {
 func (s *Shard) applySoundLog() error {
 	for {
 		err := s.applyLog()
-		var damage *storage.DamageError
+		var damage *segment.DamageError
 		if !errors.As(err, &damage) || !s.opts.Journal.ResolveDamage(s.id, damage.From, damage.To) {
 			return err
 		}
@@ -92,7 +92,7 @@ func (s *Shard) applySoundLog() error {
 }
 
 // skip moves the store past damaged batches.
-func (s *Shard) skip(damage storage.DamageError) error {
+func (s *Shard) skip(damage segment.DamageError) error {
 	if s.skipped == nil {
 		s.skipped = &skippedDamage{seed: maphash.MakeSeed(), written: map[uint64]int{}, pending: map[wire.ProducerID]map[uint64]int{}}
 	}
@@ -161,7 +161,7 @@ const (
 
 // salvage returns the batches of a damaged range if their checksums are right, so that only fields
 // before these are damaged: an offset, a length or the version. Otherwise it returns nil.
-func salvage(damage storage.DamageError) []byte {
+func salvage(damage segment.DamageError) []byte {
 	if len(damage.Bytes) < batch.HeaderSize {
 		return nil
 	}

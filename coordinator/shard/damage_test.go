@@ -11,7 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/shard/shardtest"
-	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -28,7 +28,7 @@ func (l *damagedLog) Read(p wire.TopicIDPartition, from wire.Offset, maxBytes in
 	b, err := l.Log.Read(p, from, maxBytes)
 	if bit := l.bit.Load(); bit >= 0 && from == 2 {
 		b[bit/8] ^= 1 << (bit % 8)
-		return nil, &storage.DamageError{From: 2, To: 3, Bytes: b, Err: errors.New("a bit has flipped")}
+		return nil, &segment.DamageError{From: 2, To: 3, Bytes: b, Err: errors.New("a bit has flipped")}
 	}
 	return b, err
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -81,7 +81,7 @@ func (d *Driver) noteFollowed(id wire.TopicIDPartition, err error) {
 	case err == nil:
 		d.following.Report(d.partName(id), nil)
 		d.endRetriesLocked(id)
-	case err == ErrStopped, errors.As(err, new(*storage.DamageError)): // damage has its own report and repair
+	case err == ErrStopped, errors.As(err, new(*segment.DamageError)): // damage has its own report and repair
 		d.endRetriesLocked(id)
 	default:
 		d.following.Report(d.partName(id), errFollow)

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/segment"
 )
 
 // MaxLoadWait is how long a shard may load its state before the waiting requests are refused. Most
@@ -97,7 +97,7 @@ func (s *Shard) catchUp() {
 // once, since the attempt is then repeated often.
 func (s *Shard) noteFailure(message string, err error) {
 	wasAtDamage := s.isAtDamage
-	s.isAtDamage = errors.As(err, new(*storage.DamageError))
+	s.isAtDamage = errors.As(err, new(*segment.DamageError))
 	if err != nil && err != ErrStopped && !(wasAtDamage && s.isAtDamage) {
 		s.opts.Log.Error(message, "topic", s.opts.Topic, "partition", s.id.Partition, "error", err)
 	}

@@ -33,7 +33,7 @@ type Journal interface {
 	// Read returns whole committed batches, of about maxBytes together. The parameter from is an
 	// offset. The first batch has the record at that offset, or the next one after it, and may
 	// begin earlier. At the high watermark, the result is empty. The batches are verified, and end
-	// before damage. If the first one is damaged, the error wraps a [*storage.DamageError], and the
+	// before damage. If the first one is damaged, the error wraps a [*segment.DamageError], and the
 	// journal begins a repair.
 	Read(p wire.TopicIDPartition, from wire.Offset, maxBytes int) ([]byte, error)
 	// ResolveDamage is called again and again by a leader that needs the damaged records in

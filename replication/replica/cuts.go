@@ -6,6 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
@@ -15,7 +16,7 @@ import (
 type Cut struct {
 	Partition   wire.TopicIDPartition
 	LeaderEpoch wire.LeaderEpoch
-	End         replication.Position // of the follower's log
+	End         logcopy.Position // of the follower's log
 	// Committed is the follower's high watermark if the leader lacks records below it, and otherwise 0.
 	Committed wire.Offset
 	WasKept   bool // the controller has forbidden to cut these records before

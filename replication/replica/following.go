@@ -68,7 +68,7 @@ func (p *Partition) clearSuspect() {
 // FollowerFetch is what a follower requests from its leader for one partition.
 type FollowerFetch struct {
 	Epoch wire.LeaderEpoch
-	replication.Position
+	logcopy.Position
 	Start wire.Offset // start of the follower's log
 	// CleanedTo and RemovedBelow say how far the follower's log is compacted (see package logcopy).
 	// They are 0 unless Env.DescribesLogs returns true.

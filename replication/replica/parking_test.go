@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -98,7 +99,7 @@ func applyToSession(t *testing.T, f *fetcher, m *message.FetchRequest, session m
 		for _, q := range topic.Partitions {
 			isNew := session[q.Partition].Epoch != q.CurrentLeaderEpoch
 			session[q.Partition] = FollowerFetch{
-				Epoch: q.CurrentLeaderEpoch, Position: replication.Position{Offset: q.FetchOffset, LastEpoch: q.LastFetchedEpoch},
+				Epoch: q.CurrentLeaderEpoch, Position: logcopy.Position{Offset: q.FetchOffset, LastEpoch: q.LastFetchedEpoch},
 				Start: q.LogStartOffset, CleanedTo: q.CleanedTo, RemovedBelow: q.RemovedBelow,
 			}
 			if !isNew {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
@@ -44,7 +45,7 @@ type Disk struct {
 	lock      io.Closer
 	logFS     *vfs.DeferredSyncFS // file system of the logs
 	allSyncer vfs.AllSyncer       // nil: the file system cannot sync everything at once
-	files     *storage.FileCache
+	files     *segment.FileCache
 	offsets   *offsets
 	wal       *wal.Log // nil: none
 	syncers   syncers

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
@@ -28,7 +29,7 @@ func Open(o Options) (*Disk, Report, error) {
 		o.FS = vfs.WithRoom(o.FS, o.Room)
 	}
 	logs := &vfs.DeferredSyncFS{FS: o.FS}
-	d := &Disk{options: o, logFS: logs, files: storage.NewFileCache(logs, o.OpenFiles), allSyncer: vfs.NewAllSyncer(o.FS, o.Dir)}
+	d := &Disk{options: o, logFS: logs, files: segment.NewFileCache(logs, o.OpenFiles), allSyncer: vfs.NewAllSyncer(o.FS, o.Dir)}
 	d.files.CloseIdleOnShortage()
 	d.syncers.limit, d.maintainer.d, d.cleaner = o.Syncers, d, newCleaner(d)
 	d.scrubber, d.mender, d.freer = newScrubber(d), newMender(d), newFreer(o.Dir, o.Room)

@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/base/platform"
 	"github.com/kraftgo/kraftgo/storage/room"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
@@ -78,7 +79,7 @@ type Options struct {
 	// OpenFiles is how many files the logs keep open. If more files are in use at the same time,
 	// more are open for that time. The file of a log is in use as long as records of the log are
 	// only in the write-ahead log. If there are OpenFiles such logs, the other logs sync their own
-	// files after each append. Default [storage.DefaultOpenFiles].
+	// files after each append. Default [segment.DefaultOpenFiles].
 	OpenFiles int
 	// WALBytes is how many bytes the files of the write-ahead log may have together. All logs share
 	// this write-ahead log, which has goroutines of its own. If WALBytes is 0, there is no
@@ -122,7 +123,7 @@ func (o Options) withDefaults() Options {
 	o.FS = cmp.Or(o.FS, vfs.OS)
 	o.Syncers = cmp.Or(o.Syncers, 32)
 	o.Openers = cmp.Or(o.Openers, 4*runtime.GOMAXPROCS(0))
-	o.OpenFiles = cmp.Or(o.OpenFiles, storage.DefaultOpenFiles)
+	o.OpenFiles = cmp.Or(o.OpenFiles, segment.DefaultOpenFiles)
 	intervals := Intervals{o.CheckpointInterval, o.RetentionInterval, o.ProducersInterval}.withDefaults()
 	o.CheckpointInterval, o.RetentionInterval, o.ProducersInterval = intervals.Checkpoint, intervals.Retention, intervals.Producers
 	o.CheckpointBytes = cmp.Or(o.CheckpointBytes, 512<<20)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -95,7 +96,7 @@ func consume(t testing.TB, fsys *vfs.Mem, committed bool) map[wire.Offset]string
 					drops[a.ProducerID] = true
 				}
 			}
-			aborted = slices.DeleteFunc(aborted, func(a storage.AbortedTransaction) bool { return a.FirstOffset <= h.LastOffset() })
+			aborted = slices.DeleteFunc(aborted, func(a segment.AbortedTransaction) bool { return a.FirstOffset <= h.LastOffset() })
 			b, next = rest, h.NextOffset()
 			if h.Control() {
 				if kind, _, err := batch.ParseControl(h); err == nil && kind == batch.ControlAbort {

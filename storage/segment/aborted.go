@@ -14,9 +14,6 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// AbortedEntry is an entry of a .txnindex file.
-type AbortedEntry = format.AbortedEntry
-
 // AbortedTransaction is a transaction whose records a read_committed consumer must drop.
 type AbortedTransaction struct {
 	ProducerID  wire.ProducerID
@@ -39,7 +36,7 @@ type txnIndex struct {
 	mu struct {
 		sync.Mutex
 		loaded      bool
-		entries     []AbortedEntry
+		entries     []format.AbortedEntry
 		written     int  // how many of the entries are in the file already
 		fileIsStale bool // the file may also have entries that are not in the list
 		// isPinned keeps the entries in memory: the segment gets appends, or its file is about to go.
@@ -63,7 +60,7 @@ func (s *Segment) pinAborted(isPinned bool) {
 }
 
 // AbortedEntries returns a copy of the entries.
-func (s *Segment) AbortedEntries() ([]AbortedEntry, error) {
+func (s *Segment) AbortedEntries() ([]format.AbortedEntry, error) {
 	s.txns.mu.Lock()
 	defer s.txns.mu.Unlock()
 	err := s.loadAbortedLocked()
@@ -71,7 +68,7 @@ func (s *Segment) AbortedEntries() ([]AbortedEntry, error) {
 }
 
 // ReplaceAborted replaces all entries. The next flush writes the whole file again.
-func (s *Segment) ReplaceAborted(entries []AbortedEntry) {
+func (s *Segment) ReplaceAborted(entries []format.AbortedEntry) {
 	s.txns.mu.Lock()
 	defer s.txns.mu.Unlock()
 	s.txns.mu.loaded, s.txns.mu.entries, s.txns.mu.written, s.txns.mu.fileIsStale = true, entries, 0, true
@@ -107,7 +104,7 @@ func (s *Segment) loadAbortedLocked() error {
 
 // ReadAborted reads the entries of the file, also if they are in memory. isValid is false if the
 // file is damaged. A missing file is valid.
-func (s *Segment) ReadAborted() (entries []AbortedEntry, exists, isValid bool, err error) {
+func (s *Segment) ReadAborted() (entries []format.AbortedEntry, exists, isValid bool, err error) {
 	entries, exists, isValid, err = s.readAbortedFile()
 	if IsDamage(err) || errors.Is(err, vfs.ErrTooLarge) {
 		return nil, true, false, nil
@@ -133,7 +130,7 @@ func (s *Segment) hasIndexFile() (bool, error) {
 }
 
 // decodeAborted returns the entries of a .txnindex file. isValid is false if the file is damaged.
-func decodeAborted(b []byte, base wire.Offset) (entries []AbortedEntry, isValid bool) {
+func decodeAborted(b []byte, base wire.Offset) (entries []format.AbortedEntry, isValid bool) {
 	for last := base - 1; len(b) >= format.AbortedEntrySize; b = b[format.AbortedEntrySize:] {
 		version, e := format.ParseAbortedEntry(b)
 		if version != 0 || e.First > e.Last || e.Last <= last {
@@ -147,7 +144,7 @@ func decodeAborted(b []byte, base wire.Offset) (entries []AbortedEntry, isValid 
 
 // AddAborted adds an aborted transaction whose marker was appended to the segment. Only the next
 // flush writes it to the file.
-func (s *Segment) AddAborted(e AbortedEntry) error {
+func (s *Segment) AddAborted(e format.AbortedEntry) error {
 	s.txns.mu.Lock()
 	defer s.txns.mu.Unlock()
 	if err := s.loadAbortedLocked(); err != nil {
@@ -161,7 +158,7 @@ func (s *Segment) AddAborted(e AbortedEntry) error {
 func (s *Segment) CutAborted(o wire.Offset) error {
 	s.txns.mu.Lock()
 	defer s.txns.mu.Unlock()
-	isCut := func(e AbortedEntry) bool { return e.Last >= o }
+	isCut := func(e format.AbortedEntry) bool { return e.Last >= o }
 	if o <= s.Base {
 		s.txns.mu.loaded, s.txns.mu.entries, s.txns.mu.written, s.txns.mu.fileIsStale = true, nil, 0, true
 		return nil
@@ -271,7 +268,7 @@ func (s *Segment) FlushAborted() error {
 
 // writeAborted makes the file have these entries, durably. The file has the first `written` of them
 // already. Without entries there is no file.
-func (s *Segment) writeAborted(entries []AbortedEntry, written int) error {
+func (s *Segment) writeAborted(entries []format.AbortedEntry, written int) error {
 	if len(entries) == 0 {
 		s.txns.slot.drop(s.dir.Files)
 		for _, suffix := range []string{TxnSumSuffix, TxnIndexSuffix} {
@@ -288,7 +285,7 @@ func (s *Segment) writeAborted(entries []AbortedEntry, written int) error {
 }
 
 // encodeAborted appends the entries of a .txnindex file to b.
-func encodeAborted(b []byte, entries []AbortedEntry) []byte {
+func encodeAborted(b []byte, entries []format.AbortedEntry) []byte {
 	for _, e := range entries {
 		b = e.AppendTo(b)
 	}

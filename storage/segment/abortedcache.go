@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"sync"
 	"unsafe"
+
+	"github.com/kraftgo/kraftgo/storage/format"
 )
 
 const (
@@ -38,7 +40,7 @@ func (c *abortedCache) touch(x *txnIndex) {
 	}
 	c.mu.order.MoveToFront(x.cached)
 	c.mu.bytes -= x.cachedBytes
-	x.cachedBytes = cachedSegmentBytes + cap(x.mu.entries)*int(unsafe.Sizeof(AbortedEntry{}))
+	x.cachedBytes = cachedSegmentBytes + cap(x.mu.entries)*int(unsafe.Sizeof(format.AbortedEntry{}))
 	c.mu.bytes += x.cachedBytes
 	for e := c.mu.order.Back(); c.mu.bytes > c.maxBytes && e != x.cached; {
 		victim := e.Value.(*txnIndex)

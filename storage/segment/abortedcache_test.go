@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -17,8 +18,8 @@ func TestOnlyTheLastUsedListsOfAbortedTransactionsStayInMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	entryOf := func(s *Segment) AbortedEntry {
-		return AbortedEntry{ProducerID: 7, First: s.Base, Last: s.Base, LastStable: s.Base + 1}
+	entryOf := func(s *Segment) format.AbortedEntry {
+		return format.AbortedEntry{ProducerID: 7, First: s.Base, Last: s.Base, LastStable: s.Base + 1}
 	}
 	var segments []*Segment
 	for base := range wire.Offset(10) {
@@ -39,7 +40,7 @@ func TestOnlyTheLastUsedListsOfAbortedTransactionsStayInMemory(t *testing.T) {
 	for range 2 {
 		var loaded []wire.Offset
 		for _, s := range segments {
-			if got, err := s.AbortedEntries(); err != nil || !slices.Equal(got, []AbortedEntry{entryOf(s)}) {
+			if got, err := s.AbortedEntries(); err != nil || !slices.Equal(got, []format.AbortedEntry{entryOf(s)}) {
 				t.Errorf("segment %d has the entries %v (%v), want %v", s.Base, got, err, entryOf(s))
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/crc32"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/wal"
 )
 
@@ -23,7 +24,7 @@ func encodeAbortedSum(index []byte) []byte {
 
 // readAbortedFile returns the entries of the .txnindex file. isValid is false if the file is damaged, or
 // if it is missing although its checksum is not.
-func (s *Segment) readAbortedFile() (entries []AbortedEntry, exists, isValid bool, err error) {
+func (s *Segment) readAbortedFile() (entries []format.AbortedEntry, exists, isValid bool, err error) {
 	index, indexErr := readIfExists(s.dir.FS, s.Path+TxnIndexSuffix)
 	sum, sumErr := readIfExists(s.dir.FS, s.Path+TxnSumSuffix)
 	if err := errors.Join(indexErr, sumErr); err != nil {
@@ -41,7 +42,7 @@ func (s *Segment) readAbortedFile() (entries []AbortedEntry, exists, isValid boo
 
 // writeAbortedSum writes the checksum for a .txnindex file with these entries, under a name with the suffix.
 // A full disk only leaves the index unchecked.
-func (s *Segment) writeAbortedSum(entries []AbortedEntry, suffix string) error {
+func (s *Segment) writeAbortedSum(entries []format.AbortedEntry, suffix string) error {
 	if s.dir.AddsChecksums == nil || !s.dir.AddsChecksums() {
 		return nil
 	}

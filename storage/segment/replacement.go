@@ -71,7 +71,7 @@ func (r *Replacement) WrittenSegment(end wire.Offset) (*Segment, error) {
 
 // Finish makes the files of the segment durable. The parameter end is the offset at which the next
 // segment starts, and aborted has the aborted transactions that the segment still needs.
-func (r *Replacement) Finish(end wire.Offset, aborted []AbortedEntry) error {
+func (r *Replacement) Finish(end wire.Offset, aborted []format.AbortedEntry) error {
 	s := r.w.segment
 	if err := r.out.Sync(); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -25,7 +26,7 @@ type Dir struct {
 	// FindAborted reads the batches of several segments. Meanwhile the segment's list of aborted
 	// transactions is locked. So FindAborted must not ask any segment for that list, since it could
 	// wait forever.
-	FindAborted func(*Segment) ([]AbortedEntry, error)
+	FindAborted func(*Segment) ([]format.AbortedEntry, error)
 }
 
 // Segment is a sequence of batches in one file, with indexes. At all times

@@ -30,7 +30,7 @@ func testDir(t fataler, fsys vfs.FS) *Dir {
 	if err := fsys.Mkdir("/log"); err != nil {
 		t.Fatal(err)
 	}
-	return &Dir{Path: "/log", FS: fsys, Files: NewFileCache(fsys, 0), FindAborted: func(*Segment) ([]AbortedEntry, error) { return nil, nil }}
+	return &Dir{Path: "/log", FS: fsys, Files: NewFileCache(fsys, 0), FindAborted: func(*Segment) ([]format.AbortedEntry, error) { return nil, nil }}
 }
 
 // newBatch returns a batch with some records. The timestamp -1 means that the records have no

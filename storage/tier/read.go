@@ -104,7 +104,7 @@ func (r *Reader) addAborted(part *storage.RemotePart, t *storage.Tier, p bucket.
 	add := func(aborted []format.AbortedEntry, stable wire.Offset) {
 		for _, a := range aborted {
 			if a.Last >= from && a.First < part.End {
-				part.Aborted = append(part.Aborted, storage.AbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.First})
+				part.Aborted = append(part.Aborted, segment.AbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.First})
 			}
 		}
 		part.MayLackAborted = stable < part.End

@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/tier"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -197,7 +198,7 @@ func (w *world) committed(log *storage.Log, from wire.Offset) (offsets []wire.Of
 		part.Slice.Release()
 		for all = append(all, rest...); len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
 			h := batch.Header(rest)
-			isIts := func(a storage.AbortedTransaction) bool {
+			isIts := func(a segment.AbortedTransaction) bool {
 				return a.ProducerID == h.ProducerID() && a.FirstOffset <= h.BaseOffset()
 			}
 			if from = h.NextOffset(); h.Control() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -35,7 +36,7 @@ func seedOf(ctx context.Context, b *bucket.Bucket, row *bucket.Row) (*storage.Se
 	}
 	seed := &storage.Seed{Tier: storage.Tier{Start: c.Start, End: end, Place: c.PlaceAt(end, last[0], 0).Encode()}, Compaction: row.End.Compaction}
 	// The log must know where an aborted transaction began, also if only its marker is loaded.
-	var open []storage.AbortedTransaction
+	var open []segment.AbortedTransaction
 	for i, p := range tail {
 		x, err := index(p)
 		if err != nil {
@@ -46,7 +47,7 @@ func seedOf(ctx context.Context, b *bucket.Bucket, row *bucket.Row) (*storage.Se
 		}
 		for _, a := range x.Aborted {
 			if a.First < end {
-				open = append(open, storage.AbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.First})
+				open = append(open, segment.AbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.First})
 			}
 		}
 	}

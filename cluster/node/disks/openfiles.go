@@ -3,7 +3,7 @@ package disks
 import (
 	"syscall"
 
-	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/segment"
 )
 
 // The logs keep files open in proportion to what the process may open. They do not keep more than
@@ -20,7 +20,7 @@ func logFileLimit(directories int) int {
 	// At its start, Go raises the soft limit to the hard limit.
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		return storage.DefaultOpenFiles / directories
+		return segment.DefaultOpenFiles / directories
 	}
 	return logFileLimitOf(limit.Cur, directories)
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
@@ -227,7 +227,7 @@ type fetched struct {
 	isReferredBack   bool            // preferredReplica is the leader
 	description      []byte          // of the log, or its seed, encoded, for a follower; empty: it gets none
 	pending          context.Context // is done when the bucket has answered; nil: nothing is awaited
-	aborted          []storage.AbortedTransaction
+	aborted          []segment.AbortedTransaction
 	isDiverging      bool // the log here differs from what the client fetched before
 	divergingEpoch   wire.LeaderEpoch
 	divergingEnd     wire.Offset
@@ -421,7 +421,7 @@ func (f *fetch) failRead(o *fetched, t *replica.FetchTarget, err error) {
 
 // compareEpochs compares the position of a target with the log.
 func (f *fetch) compareEpochs(log *storage.Log, t *replica.FetchTarget) logcopy.Comparison {
-	at := replication.Position{Offset: t.Offset, LastEpoch: t.LastEpoch}
+	at := logcopy.Position{Offset: t.Offset, LastEpoch: t.LastEpoch}
 	if f.follower == wire.NoBroker {
 		return logcopy.Compare(at, log.EpochEndForClients)
 	}

@@ -46,7 +46,7 @@ type reader struct {
 	mayExceed      bool // the response has no batch yet, so the next one is sent whatever its size
 
 	slice   storage.Slice
-	aborted []storage.AbortedTransaction // in the slice, and not begun before the current batch
+	aborted []segment.AbortedTransaction // in the slice, and not begun before the current batch
 	inAbort map[wire.ProducerID]bool     // the producers whose open transaction is aborted
 
 	buffer   *[windowBytes]byte
@@ -107,7 +107,7 @@ func (r *reader) seek(from wire.Offset) bool {
 	}
 	part, code, err := r.log.Tiers().ReadAny(q)
 	if r.slice, r.aborted, r.pending, r.err = part.Slice, part.Aborted, part.Pending, err; r.readsCommitted {
-		slices.SortFunc(r.aborted, func(a, b storage.AbortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+		slices.SortFunc(r.aborted, func(a, b segment.AbortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 		clear(r.inAbort)
 	}
 	r.hasMore = code == wire.ErrOffsetOutOfRange && from < r.log.Start() // retention has just deleted it

@@ -24,6 +24,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -359,7 +360,7 @@ func eachCommitted(log *storage.Log, visit func(*batch.Record)) error {
 				return err
 			}
 			at = h.LastOffset() + 1
-			isOfBatch := func(a storage.AbortedTransaction) bool {
+			isOfBatch := func(a segment.AbortedTransaction) bool {
 				return a.ProducerID == h.ProducerID() && a.FirstOffset <= h.BaseOffset()
 			}
 			if h.Control() {
