@@ -173,7 +173,7 @@ func planQuotas(m *metadata.Image, mirror string, theirs []operate.Quotas) (reco
 var noACLs = operate.MirrorOmitted{Kind: "acl", Reason: "the source enforces no ACLs"}
 
 // followAccess copies the ACLs and quotas, if the mirror is to. What the source does not list stays as it is.
-func (w *steward) followAccess(ctx context.Context, d *definition, src *source) (f finding, err error) {
+func (w *reconciler) followAccess(ctx context.Context, d *definition, src *source) (f finding, err error) {
 	if f.pause = 5 * time.Second; !d.ACLs && !d.Quotas {
 		return f, nil
 	}

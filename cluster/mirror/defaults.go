@@ -43,7 +43,7 @@ func overridesOf(m *metadata.Image, topic string) map[string]string {
 }
 
 // rememberDefaults records the inherited overrides of topics that have got the settings of their sources.
-func (w *steward) rememberDefaults(ctx context.Context, d *definition, settings map[string]sourceSettings) error {
+func (w *reconciler) rememberDefaults(ctx context.Context, d *definition, settings map[string]sourceSettings) error {
 	m := w.service.image()
 	known := map[wire.TopicID]map[string]string{}
 	w.mu.Lock()
@@ -72,7 +72,7 @@ func (w *steward) rememberDefaults(ctx context.Context, d *definition, settings 
 
 // recallDefaults is the task for topics that became writable below [metadata.LevelOfSourceDefaults].
 // It asks their source, and stores the result once the level allows that.
-func (w *steward) recallDefaults(ctx context.Context, d *definition, src *source) (finding, error) {
+func (w *reconciler) recallDefaults(ctx context.Context, d *definition, src *source) (finding, error) {
 	m := w.service.image()
 	var unknown []string
 	for _, t := range topicsOf(m, w.name) {

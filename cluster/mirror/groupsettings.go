@@ -28,7 +28,7 @@ const groupResource = kmsg.ConfigResourceType(metadata.ResourceGroup)
 
 // followGroups copies the settings of the groups whose offsets are followed, and finds out whether the source may
 // hide other groups or topics. Nothing of that keeps a cut-over back.
-func (w *steward) followGroups(ctx context.Context, d *definition, src *source) (f finding, err error) {
+func (w *reconciler) followGroups(ctx context.Context, d *definition, src *source) (f finding, err error) {
 	f.pause = 30*time.Second + time.Duration(len(w.groupNames))*10*time.Millisecond
 	reading, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()

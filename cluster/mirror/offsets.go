@@ -113,7 +113,7 @@ func (o *offsetMemory) update(m *metadata.Image, positions map[groupPartition]po
 }
 
 // followOffsets copies the offsets that have changed at the source.
-func (w *steward) followOffsets(ctx context.Context, d *definition, src *source) (finding, error) {
+func (w *reconciler) followOffsets(ctx context.Context, d *definition, src *source) (finding, error) {
 	m := w.service.image()
 	isMirrored := map[string]bool{}
 	for _, t := range readOnlyTopics(m, w.name) {
@@ -170,7 +170,7 @@ func (w *steward) followOffsets(ctx context.Context, d *definition, src *source)
 
 // keepOwnPositions removes new positions that are not those of the mirror's topics: the source may have another
 // topic with the name by now, or be another cluster.
-func (w *steward) keepOwnPositions(ctx context.Context, m *metadata.Image, src *source, positions map[groupPartition]position) error {
+func (w *reconciler) keepOwnPositions(ctx context.Context, m *metadata.Image, src *source, positions map[groupPartition]position) error {
 	topics := map[string]bool{}
 	for p, now := range positions {
 		if k := w.offsets.known[p]; k == nil || k.position != now || now == deleted {
@@ -195,7 +195,7 @@ func (w *steward) keepOwnPositions(ctx context.Context, m *metadata.Image, src *
 
 // copyOffsets commits the known offsets for which wanted is true, as far as their records are copied. It returns
 // the groups that have other offsets and members here, and those without members that keep higher offsets.
-func (w *steward) copyOffsets(ctx context.Context, memory *offsetMemory, isTrial bool, wanted func(topic string, k *knownOffset) bool) (busy, ahead []string, err error) {
+func (w *reconciler) copyOffsets(ctx context.Context, memory *offsetMemory, isTrial bool, wanted func(topic string, k *knownOffset) bool) (busy, ahead []string, err error) {
 	isWanted := map[string]bool{}
 	for p, k := range memory.known {
 		if wanted(p.Topic, k) {
@@ -250,12 +250,12 @@ func (w *steward) copyOffsets(ctx context.Context, memory *offsetMemory, isTrial
 }
 
 // statusesOf returns the statuses of those of the mirror's read-only topics that are in a set.
-func (w *steward) statusesOf(ctx context.Context, m *metadata.Image, isWanted map[string]bool) leaderStatuses {
+func (w *reconciler) statusesOf(ctx context.Context, m *metadata.Image, isWanted map[string]bool) leaderStatuses {
 	return w.service.askLeaders(ctx, m, call{Kind: callStatus, Mirror: w.name}, slices.DeleteFunc(readOnlyTopics(m, w.name), func(t topic) bool { return !isWanted[t.Name] }))
 }
 
 // commitHere sends offsets to the coordinators of their groups. A group without a result has caused the error.
-func (w *steward) commitHere(ctx context.Context, byGroup map[string][]groups.MirroredOffset, isTrial bool) (codes map[string]wire.ErrorCode, err error) {
+func (w *reconciler) commitHere(ctx context.Context, byGroup map[string][]groups.MirroredOffset, isTrial bool) (codes map[string]wire.ErrorCode, err error) {
 	s := w.service
 	if len(byGroup) == 0 {
 		return nil, nil
@@ -292,7 +292,7 @@ func (w *steward) commitHere(ctx context.Context, byGroup map[string][]groups.Mi
 }
 
 // committedHere returns the offsets that groups of this cluster have in topics, whose names are sorted.
-func (w *steward) committedHere(ctx context.Context, topics []string) (list []groups.CommittedOffset, _ error) {
+func (w *reconciler) committedHere(ctx context.Context, topics []string) (list []groups.CommittedOffset, _ error) {
 	m, calls := w.service.image(), map[wire.BrokerID]*call{}
 	for _, b := range m.Unfenced() {
 		calls[b.Broker] = &call{Kind: callGroups, Topics: topics}

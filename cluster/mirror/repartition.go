@@ -31,7 +31,7 @@ func (c *partitionCopy) setCarried(offset wire.Offset) {
 }
 
 // trimRepartitions tells the leaders of repartition topics the lowest offset of a group in each partition.
-func (w *steward) trimRepartitions(ctx context.Context, seen map[groupPartition]position) {
+func (w *reconciler) trimRepartitions(ctx context.Context, seen map[groupPartition]position) {
 	m := w.service.image()
 	topics := slices.DeleteFunc(readOnlyTopics(m, w.name), func(t topic) bool { return !isRepartition(t.Name) })
 	if len(topics) == 0 || m.Level() < metadata.LevelOfMirrorNotes {

@@ -144,7 +144,7 @@ type schemaPass struct {
 func (d *definition) registryKey() string { return d.Request + d.Registry + " " + d.login }
 
 // followSchemas runs until the steward ends.
-func (w *steward) followSchemas() {
+func (w *reconciler) followSchemas() {
 	c := &w.schemas
 	for pause := time.Duration(0); sleep(w.ctx, pause, c.woken); {
 		d := w.service.workingDefinition(w.service.image(), w.name)

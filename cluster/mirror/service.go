@@ -61,7 +61,7 @@ type Service struct {
 
 	mu        sync.Mutex
 	followers map[string]*follower
-	stewards  map[string]*steward // none unless this broker is the controller
+	stewards  map[string]*reconciler // none unless this broker is the controller
 }
 
 // maxScans is how many audits and comparisons a broker runs at a time.
@@ -69,7 +69,7 @@ const maxScans = 2
 
 // New returns a Service that works until ctx ends. The caller calls [Service.Run].
 func New(ctx context.Context, o Options) *Service {
-	s := &Service{opts: o, ctx: ctx, changed: make(chan struct{}, 1), scans: make(chan *scanClient, maxScans), followers: map[string]*follower{}, stewards: map[string]*steward{}}
+	s := &Service{opts: o, ctx: ctx, changed: make(chan struct{}, 1), scans: make(chan *scanClient, maxScans), followers: map[string]*follower{}, stewards: map[string]*reconciler{}}
 	for range maxScans {
 		s.scans <- &scanClient{}
 	}
@@ -117,7 +117,7 @@ func (s *Service) reconcile() (hasMirrors bool) {
 			s.followers[name] = &follower{service: s, name: name, comparisons: comparisons{runs: map[string]*comparisonRun{}}}
 		}
 		if s.stewards[name] == nil && isController {
-			s.stewards[name] = startSteward(s, name)
+			s.stewards[name] = startReconciler(s, name)
 		}
 	}
 	for name, w := range s.stewards {
@@ -148,7 +148,7 @@ func (s *Service) follower(name string) *follower {
 	return s.followers[name]
 }
 
-func (s *Service) steward(name string) *steward {
+func (s *Service) steward(name string) *reconciler {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stewards[name]

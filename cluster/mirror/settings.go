@@ -197,7 +197,7 @@ func deletesMore(name, now, next string) bool {
 }
 
 // followSettings gives the mirrored topics the settings of their sources.
-func (w *steward) followSettings(ctx context.Context, d *definition, src *source) (f finding, err error) {
+func (w *reconciler) followSettings(ctx context.Context, d *definition, src *source) (f finding, err error) {
 	names := namesOf(readOnlyTopics(w.service.image(), w.name))
 	f.pause = 5*time.Second + time.Duration(len(names))*30*time.Millisecond
 	settings, problems, err := src.settings(ctx, names)

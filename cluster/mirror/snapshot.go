@@ -44,7 +44,7 @@ func (s *snapshot) hasGap(p *partitionStatus) bool {
 }
 
 // takeSnapshot lets the offsets that were just read wait, if any of them is new, or may be ahead of a topic.
-func (w *steward) takeSnapshot(m *metadata.Image, found *sourceGroups) {
+func (w *reconciler) takeSnapshot(m *metadata.Image, found *sourceGroups) {
 	mustWait := len(w.unawaitedTopics(m)) > 0
 	for p, now := range found.positions {
 		mustWait = mustWait || w.offsets.isNew(p, now) && !mutant.OffsetsBeforeOutput.On()
@@ -67,7 +67,7 @@ func (s *snapshot) lacksEnds() (names []string) {
 }
 
 // readEnds asks the source for the ends that the waiting snapshot lacks. It fails only if the source gives no metadata.
-func (w *steward) readEnds(ctx context.Context, d *definition, src *source) error {
+func (w *reconciler) readEnds(ctx context.Context, d *definition, src *source) error {
 	s, m := w.waiting, w.service.image()
 	names, isOverdue := s.lacksEnds(), map[wire.TopicPartition]bool{}
 	for _, p := range s.overdue {
@@ -156,7 +156,7 @@ func (s *snapshot) arrearsOf(m *metadata.Image, mirror string, statuses leaderSt
 
 // releaseSnapshot makes the waiting offsets known, if their records are here. Otherwise it returns the partitions
 // for which they wait. src is nil if the source must not be asked.
-func (w *steward) releaseSnapshot(ctx context.Context, d *definition, src *source) (awaited []wire.TopicPartition, err error) {
+func (w *reconciler) releaseSnapshot(ctx context.Context, d *definition, src *source) (awaited []wire.TopicPartition, err error) {
 	s := w.waiting
 	if s != nil && src != nil {
 		err = w.readEnds(ctx, d, src)
@@ -190,7 +190,7 @@ func (w *steward) releaseSnapshot(ctx context.Context, d *definition, src *sourc
 }
 
 // noteUnawaited keeps the partitions for which the last offsets have not waited, so that a failover can name them.
-func (w *steward) noteUnawaited(ctx context.Context, d *definition, list []wire.TopicPartition) error {
+func (w *reconciler) noteUnawaited(ctx context.Context, d *definition, list []wire.TopicPartition) error {
 	w.unawaited, w.unawaitedWholly = map[string][]wire.Partition{}, nil
 	image := w.service.image()
 	for _, p := range list {
@@ -213,7 +213,7 @@ func (w *steward) noteUnawaited(ctx context.Context, d *definition, list []wire.
 
 // startNewGroups gives a group whose first offset has to wait the start of the log meanwhile. Without any offset,
 // it could begin at the end after a failover.
-func (w *steward) startNewGroups(ctx context.Context, positions map[groupPartition]position) error {
+func (w *reconciler) startNewGroups(ctx context.Context, positions map[groupPartition]position) error {
 	m, fresh, topics := w.service.image(), map[groupPartition]position{}, map[string]bool{}
 	for p, now := range positions {
 		if w.waiting != nil && now != deleted && w.offsets.known[p] == nil && !w.started[p] {
@@ -235,7 +235,7 @@ func (w *steward) startNewGroups(ctx context.Context, positions map[groupPartiti
 
 // raiseToStarts commits the start of the log for groups that have no offset, or a lower one. It returns those whose
 // coordinator has done that, or has refused it for good.
-func (w *steward) raiseToStarts(ctx context.Context, positions map[groupPartition]position, statuses leaderStatuses) (done []groupPartition, _ error) {
+func (w *reconciler) raiseToStarts(ctx context.Context, positions map[groupPartition]position, statuses leaderStatuses) (done []groupPartition, _ error) {
 	m, byGroup := w.service.image(), map[string][]groups.MirroredOffset{}
 	for p, at := range positions {
 		if status, t := statuses.partitions[p.TopicPartition], m.Topic(p.Topic); status != nil && t != nil {

@@ -45,7 +45,7 @@ func routesOf(found sourceTopics, topics []topic) map[wire.TopicPartition]route 
 }
 
 // sourceEnds returns the ends of the source's partitions, as far as they are known.
-func (w *steward) sourceEnds(ctx context.Context, d *definition, topics []topic) map[wire.TopicPartition]wire.Offset {
+func (w *reconciler) sourceEnds(ctx context.Context, d *definition, topics []topic) map[wire.TopicPartition]wire.Offset {
 	w.mu.Lock()
 	ends := w.ends
 	w.mu.Unlock()
@@ -78,7 +78,7 @@ func (w *steward) sourceEnds(ctx context.Context, d *definition, topics []topic)
 }
 
 // status returns the status of the mirror, without what the caller may not describe.
-func (w *steward) status(ctx context.Context, by Caller) (operate.Mirror, bool) {
+func (w *reconciler) status(ctx context.Context, by Caller) (operate.Mirror, bool) {
 	m := w.service.image()
 	d := w.service.workingDefinition(m, w.name)
 	if d == nil {
@@ -142,7 +142,7 @@ func (w *steward) status(ctx context.Context, by Caller) (operate.Mirror, bool) 
 }
 
 // omittedLocked returns what the tasks have found to be missing here.
-func (w *steward) omittedLocked(m *metadata.Image, by Caller) (notCarried []operate.MirrorOmitted, users []string) {
+func (w *reconciler) omittedLocked(m *metadata.Image, by Caller) (notCarried []operate.MirrorOmitted, users []string) {
 	notCarried, users = []operate.MirrorOmitted{}, []string{}
 	for _, f := range w.findings {
 		for _, o := range f.notCarried {

@@ -25,7 +25,7 @@ const (
 
 // attempt is one attempt at a cut-over or failover. Its methods that return a bool report whether it goes on.
 type attempt struct {
-	*steward
+	*reconciler
 	ctx        context.Context
 	request    *operate.MirrorRequest
 	by         Caller
@@ -42,8 +42,8 @@ type attempt struct {
 }
 
 // switchTopics serves a request for a cut-over or failover. The caller has the turn.
-func (w *steward) switchTopics(ctx context.Context, q *operate.MirrorRequest, by Caller) (*operate.MirrorSwitch, error) {
-	a := &attempt{steward: w, ctx: ctx, request: q, by: by, definition: readDefinition(w.service.image(), w.name)}
+func (w *reconciler) switchTopics(ctx context.Context, q *operate.MirrorRequest, by Caller) (*operate.MirrorSwitch, error) {
+	a := &attempt{reconciler: w, ctx: ctx, request: q, by: by, definition: readDefinition(w.service.image(), w.name)}
 	a.result = operate.MirrorSwitch{Refusals: []string{}, Waiting: []string{}, Topics: []operate.MirrorTopic{}, Groups: []string{}}
 	if a.definition == nil {
 		return nil, w.service.refuseMissing(w.name)
@@ -183,7 +183,7 @@ func (a *attempt) cutOver() bool {
 			return true
 		}
 	}
-	ctx, cancel := context.WithTimeout(a.steward.ctx, callTimeout) // also if the client has gone
+	ctx, cancel := context.WithTimeout(a.reconciler.ctx, callTimeout) // also if the client has gone
 	defer cancel()
 	a.thaw(ctx)
 	return false

@@ -114,7 +114,7 @@ func (s *Service) selectReturning(ctx context.Context, m *metadata.Image, d *def
 }
 
 // followTopics creates the topics and partitions that the source has, and this cluster lacks.
-func (w *steward) followTopics(ctx context.Context, d *definition, src *source) (f finding, err error) {
+func (w *reconciler) followTopics(ctx context.Context, d *definition, src *source) (f finding, err error) {
 	s := w.service
 	all, err := src.topics(ctx, nil)
 	if err != nil {
@@ -191,7 +191,7 @@ func (w *steward) followTopics(ctx context.Context, d *definition, src *source) 
 }
 
 // createTopics creates topics with the settings of their sources.
-func (w *steward) createTopics(ctx context.Context, d *definition, src *source, topics []*sourceTopic, isLate bool, f *finding) error {
+func (w *reconciler) createTopics(ctx context.Context, d *definition, src *source, topics []*sourceTopic, isLate bool, f *finding) error {
 	s := w.service
 	names := make([]string, len(topics))
 	for i, t := range topics {

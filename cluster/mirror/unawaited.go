@@ -21,7 +21,7 @@ const (
 )
 
 // unawaitedTopics returns the sorted names of the topics that the offsets here may be ahead of.
-func (w *steward) unawaitedTopics(m *metadata.Image) (names []string) {
+func (w *reconciler) unawaitedTopics(m *metadata.Image) (names []string) {
 	names, err := notebook.UnawaitedTopics.Read(m, w.name)
 	if err != nil {
 		return []string{allTopics}
@@ -30,7 +30,7 @@ func (w *steward) unawaitedTopics(m *metadata.Image) (names []string) {
 }
 
 // unawaitedRecords plans that the mirror's resource names exactly these topics.
-func (w *steward) unawaitedRecords(m *metadata.Image, names []string) []metadata.Record {
+func (w *reconciler) unawaitedRecords(m *metadata.Image, names []string) []metadata.Record {
 	if m.Level() < metadata.LevelOfMirrorNotes {
 		return nil
 	}
@@ -41,8 +41,8 @@ func (w *steward) unawaitedRecords(m *metadata.Image, names []string) []metadata
 }
 
 // addUnawaited remembers that the offsets here may be ahead of topics, and makes a waiting snapshot read their ends
-// again. The caller stores [steward.unawaitedTopics].
-func (w *steward) addUnawaited(names []string) {
+// again. The caller stores [reconciler.unawaitedTopics].
+func (w *reconciler) addUnawaited(names []string) {
 	w.unawaitedWholly = slices.Compact(slices.Sorted(slices.Values(slices.Concat(w.unawaitedWholly, names))))
 	if w.waiting != nil && w.waiting.ends != nil {
 		for _, name := range names {

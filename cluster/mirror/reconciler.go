@@ -55,8 +55,8 @@ type problem struct {
 	topic, group string
 }
 
-// steward does the controller's work for one mirror.
-type steward struct {
+// reconciler does the controller's work for one mirror.
+type reconciler struct {
 	service *Service
 	name    string
 	cancel  context.CancelFunc
@@ -87,8 +87,8 @@ type steward struct {
 	inherited  map[wire.TopicID]map[string]string // see rememberDefaults
 }
 
-func startSteward(s *Service, name string) *steward {
-	w := &steward{service: s, name: name, woken: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+func startReconciler(s *Service, name string) *reconciler {
+	w := &reconciler{service: s, name: name, woken: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	w.ctx, w.cancel = context.WithCancel(s.ctx)
 	w.worker = s.opts.Duties.Start(w.ctx, duty.Mirrors, "mirror "+name)
 	w.schemas.woken = make(chan struct{}, 1)
@@ -108,7 +108,7 @@ func startSteward(s *Service, name string) *steward {
 }
 
 // sourceFor returns the client for a definition.
-func (w *steward) sourceFor(d *definition) (*source, error) {
+func (w *reconciler) sourceFor(d *definition) (*source, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err := w.ctx.Err(); err != nil {
@@ -128,7 +128,7 @@ func (w *steward) sourceFor(d *definition) (*source, error) {
 }
 
 // takeTurn interrupts the task that runs, and waits until none does. The caller calls release.
-func (w *steward) takeTurn(ctx context.Context) (release func(), err error) {
+func (w *reconciler) takeTurn(ctx context.Context) (release func(), err error) {
 	for {
 		w.mu.Lock()
 		if w.interrupt != nil {
@@ -146,7 +146,7 @@ func (w *steward) takeTurn(ctx context.Context) (release func(), err error) {
 }
 
 // runDueTasks returns the time until the next task is due.
-func (w *steward) runDueTasks() time.Duration {
+func (w *reconciler) runDueTasks() time.Duration {
 	s := w.service
 	if len(resealRecords(s.image(), s.opts.Secrets, w.name)) > 0 {
 		ctx, cancel := context.WithTimeout(w.ctx, callTimeout)
@@ -177,14 +177,14 @@ func (w *steward) runDueTasks() time.Duration {
 	return max(pause, minRetryPause)
 }
 
-func (w *steward) setInterrupt(cancel context.CancelFunc) {
+func (w *reconciler) setInterrupt(cancel context.CancelFunc) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.interrupt = cancel
 }
 
 // runTask runs a task, and keeps its result for the status. The caller has the turn.
-func (w *steward) runTask(ctx context.Context, t task, d *definition) error {
+func (w *reconciler) runTask(ctx context.Context, t task, d *definition) error {
 	var f finding
 	s, err := w.sourceFor(d)
 	if err == nil && (t == accessTask || t == groupsTask) {
@@ -220,7 +220,7 @@ var errChanged = errors.New("the mirror was changed meanwhile")
 
 // change commits the records that plan returns, unless the mirror has changed since d was read. If plan returns
 // none for the present image, nothing is sent to the quorum.
-func (w *steward) change(ctx context.Context, d *definition, plan func(*metadata.Image) []metadata.Record) error {
+func (w *reconciler) change(ctx context.Context, d *definition, plan func(*metadata.Image) []metadata.Record) error {
 	if len(plan(w.service.image())) == 0 {
 		return nil
 	}
@@ -239,7 +239,7 @@ func (w *steward) change(ctx context.Context, d *definition, plan func(*metadata
 
 // noteAudits keeps in the metadata what the next leaders of partitions must know: which need an audit, which have
 // diverged, and the epochs of their sources.
-func (w *steward) noteAudits(ctx context.Context, d *definition, _ *source) (finding, error) {
+func (w *reconciler) noteAudits(ctx context.Context, d *definition, _ *source) (finding, error) {
 	m := w.service.image()
 	topics := slices.DeleteFunc(readOnlyTopics(m, w.name), func(t topic) bool {
 		return m.Level() < metadata.LevelOfMirrorNotes && t.note[auditKey] == "" && !hasPolicy(w.service.opts.Settings.TopicText(m, t.Name, cleanupPolicy), "compact")
@@ -274,7 +274,7 @@ func (w *steward) noteAudits(ctx context.Context, d *definition, _ *source) (fin
 }
 
 // findMissingUsers finds the users that have a password at the source, and none here.
-func (w *steward) findMissingUsers(ctx context.Context, _ *definition, s *source) (finding, error) {
+func (w *reconciler) findMissingUsers(ctx context.Context, _ *definition, s *source) (finding, error) {
 	return missingUsers(ctx, w.service.image(), s)
 }
 
