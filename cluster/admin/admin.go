@@ -41,7 +41,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/door"
+	"github.com/kraftgo/kraftgo/cluster/admin/httpauth"
 	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
 )
 
@@ -67,7 +67,7 @@ type Protection struct {
 	// NeedsCertificate refuses callers without a certificate that TLS has verified, except for probes.
 	NeedsCertificate bool
 	// Authorize returns nil if the caller may see the metrics. If Authorize is nil, all callers may.
-	Authorize func(*http.Request) *door.Refusal
+	Authorize func(*http.Request) *httpauth.Refusal
 	// Hosts are the names of this node. A request that arrives at a loopback address may have one
 	// of them in its Host header, besides localhost and the machine's name.
 	Hosts []string
@@ -155,7 +155,7 @@ func checkHost(h http.Handler, hosts []string) http.Handler {
 	hosts = append([]string{"localhost", machine}, hosts...)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-		isTrustedHost := r.Host == "" || door.IsKnownHost(r.Host, hosts) // a browser always sends the header
+		isTrustedHost := r.Host == "" || httpauth.IsKnownHost(r.Host, hosts) // a browser always sends the header
 		if at != nil && at.IP.IsLoopback() && !isTrustedHost {
 			http.Error(w, fmt.Sprintf("host %q: this listener is for this machine; use its address, or the name localhost", r.Host), http.StatusForbidden)
 			return

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/door"
+	"github.com/kraftgo/kraftgo/cluster/admin/httpauth"
 	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
 )
 
@@ -34,7 +34,7 @@ func (c *Console) guard(next http.Handler) http.Handler {
 			unavailable = c.opts.Unavailable()
 		}
 		switch {
-		case !door.IsKnownHost(r.Host, c.opts.Hosts):
+		case !httpauth.IsKnownHost(r.Host, c.opts.Hosts):
 			http.Error(w, fmt.Sprintf("host %q: use the address of this machine, or the name localhost; a node takes further names from the setting console.hosts", r.Host), http.StatusForbidden)
 		case origins.Check(r) != nil || isForeignFetch(r):
 			refuse(w, http.StatusForbidden, "This request came from another site", "Open the console itself, and try again there.")

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/door"
+	"github.com/kraftgo/kraftgo/cluster/admin/httpauth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/security/sso"
 )
@@ -181,9 +181,9 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s, err := c.authenticateForm(r)
-	if errors.Is(err, door.ErrTooManyLogins) {
+	if errors.Is(err, httpauth.ErrTooManyLogins) {
 		w.Header().Set("Retry-After", "10")
-		c.showLogin(w, r, http.StatusTooManyRequests, door.TooManyLoginsText)
+		c.showLogin(w, r, http.StatusTooManyRequests, httpauth.TooManyLoginsText)
 		return
 	}
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {

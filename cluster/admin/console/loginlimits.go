@@ -1,12 +1,12 @@
 package console
 
-import "github.com/kraftgo/kraftgo/cluster/admin/door"
+import "github.com/kraftgo/kraftgo/cluster/admin/httpauth"
 
 // maxLogins bounds the logins under way; each may cost a processor for some milliseconds. It is well above
-// what [door.Limits] gives to the guesses of one address.
+// what [httpauth.Limits] gives to the guesses of one address.
 const maxLogins = 8
 
 type loginLimits struct {
 	running  turns
-	failures door.Limits
+	failures httpauth.Limits
 }

@@ -4,7 +4,7 @@ import (
 	"crypto/tls"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/door"
+	"github.com/kraftgo/kraftgo/cluster/admin/httpauth"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -15,17 +15,17 @@ import (
 var allSCRAM = []metadata.ScramMechanism{metadata.ScramSHA256, metadata.ScramSHA512}
 
 // waysOfListeners returns the logins of all listeners, except for Kerberos, which the doors do not speak.
-func (s *Security) waysOfListeners() []door.Way {
-	var ways, ofSCRAM []door.Way
+func (s *Security) waysOfListeners() []httpauth.Way {
+	var ways, ofSCRAM []httpauth.Way
 	for _, p := range s.protections {
 		if len(p.Mechanisms) == 0 && p.keys != nil && p.keys.Config().ClientAuth != tls.NoClientCert {
-			ways = append(ways, door.Way{Trust: p.keys})
+			ways = append(ways, httpauth.Way{Trust: p.keys})
 		}
 		var scram []metadata.ScramMechanism
 		for _, m := range p.Mechanisms {
 			switch m.Name() {
 			case sasl.Plain, sasl.OAuthBearer:
-				ways = append(ways, door.Way{Trust: p.neededTrust(), Mechanism: m})
+				ways = append(ways, httpauth.Way{Trust: p.neededTrust(), Mechanism: m})
 			case sasl.ScramSHA256:
 				scram = append(scram, metadata.ScramSHA256)
 			case sasl.ScramSHA512:
@@ -33,7 +33,7 @@ func (s *Security) waysOfListeners() []door.Way {
 			}
 		}
 		if len(scram) > 0 {
-			ofSCRAM = append(ofSCRAM, door.Way{Trust: p.neededTrust(), Mechanism: s.storedPasswords(scram)})
+			ofSCRAM = append(ofSCRAM, httpauth.Way{Trust: p.neededTrust(), Mechanism: s.storedPasswords(scram)})
 		}
 	}
 	// Each way that refuses a password costs milliseconds. PLAIN comes first, since it knows more users.
@@ -41,23 +41,23 @@ func (s *Security) waysOfListeners() []door.Way {
 }
 
 // waysBesideKerberos lets a stored password take the place of a ticket, but not of a certificate.
-func (s *Security) waysBesideKerberos() (ways []door.Way) {
+func (s *Security) waysBesideKerberos() (ways []httpauth.Way) {
 	for _, p := range s.protections {
 		if slices.ContainsFunc(p.Mechanisms, func(m sasl.Mechanism) bool { return m.Name() == sasl.GSSAPI }) {
-			ways = append(ways, door.Way{Trust: p.neededTrust(), Mechanism: s.storedPasswords(allSCRAM)})
+			ways = append(ways, httpauth.Way{Trust: p.neededTrust(), Mechanism: s.storedPasswords(allSCRAM)})
 		}
 	}
 	return ways
 }
 
 // withAllPasswords returns ways in which each password of a user is enough by itself.
-func (s *Security) withAllPasswords(ways []door.Way) []door.Way {
+func (s *Security) withAllPasswords(ways []httpauth.Way) []httpauth.Way {
 	for i, w := range ways {
 		if w.Mechanism != nil && w.Mechanism.Name() == sasl.Plain {
 			ways[i].Trust = nil
 		}
 	}
-	return append(ways, door.Way{Mechanism: s.storedPasswords(allSCRAM)})
+	return append(ways, httpauth.Way{Mechanism: s.storedPasswords(allSCRAM)})
 }
 
 // storedPasswords returns a PLAIN mechanism for the passwords that users have for some kinds of SCRAM.
@@ -77,7 +77,7 @@ func (s *Security) storedPasswords(kinds []metadata.ScramMechanism) sasl.Mechani
 	return m
 }
 
-// neededTrust returns [door.Way.Trust] for a listener with SASL.
+// neededTrust returns [httpauth.Way.Trust] for a listener with SASL.
 func (p *protection) neededTrust() *tlskeys.ListenerKeys {
 	if p.NeedsCertificate() {
 		return p.keys

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/door"
+	"github.com/kraftgo/kraftgo/cluster/admin/httpauth"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -23,7 +23,7 @@ import (
 // Protection says who may use the listener.
 type Protection struct {
 	TLS  *tls.Config // nil: connections are not encrypted
-	Door *door.Door
+	Door *httpauth.Authenticator
 	// Hosts are the names that a request without TLS may have in its Host header, besides IP addresses.
 	Hosts []string
 }
@@ -105,7 +105,7 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) Response {
 	if l.origins.Check(r) != nil || (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document" {
 		return errorResponse(failure(subjects.CodeForbidden, "This request came from a page of another site."))
 	}
-	if r.TLS == nil && !door.IsKnownHost(r.Host, l.protection.Hosts) { // DNS rebinding needs a name, and fails with TLS
+	if r.TLS == nil && !httpauth.IsKnownHost(r.Host, l.protection.Hosts) { // DNS rebinding needs a name, and fails with TLS
 		return errorResponse(failure(subjects.CodeForbidden, "The host %q is not a name of this node. Use its address, or add the name to the setting console.hosts.", r.Host))
 	}
 	caller, refusal := l.protection.Door.Login(r)

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
-	"github.com/kraftgo/kraftgo/cluster/admin/door"
+	"github.com/kraftgo/kraftgo/cluster/admin/httpauth"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/node/sockets"
 	"github.com/kraftgo/kraftgo/cluster/schemas/registry"
@@ -20,11 +20,11 @@ import (
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
-// This file makes the doors for HTTP. Package door has the table of what each one takes.
+// This file makes the doors for HTTP. Package httpauth has the table of what each one takes.
 
-func (s *Security) newDoor(listener, title string) *door.Door {
+func (s *Security) newDoor(listener, title string) *httpauth.Authenticator {
 	delay, _ := strconv.ParseInt(listenerSetting(s.opts.Settings, listener, "", "connection.failed.authentication.delay.ms"), 10, 64) // the settings were checked before
-	return &door.Door{Listener: listener, Title: title, Ways: s.waysOfListeners(), FailureDelay: config.Milliseconds(delay), Log: s.opts.Log}
+	return &httpauth.Authenticator{Listener: listener, Title: title, Ways: s.waysOfListeners(), FailureDelay: config.Milliseconds(delay), Log: s.opts.Log}
 }
 
 func (s *Security) keysOfDoor(listener string) (*tlskeys.ListenerKeys, error) {
@@ -56,9 +56,9 @@ func (s *Security) AdminProtection(address string) (admin.Protection, error) {
 	d := s.newDoor("admin", "admin listener")
 	// The listener asks for no certificate, since browsers would show a dialog for the console. So a
 	// stored password always counts: it may be the only login that a scraper can have.
-	d.Ways = slices.DeleteFunc(d.Ways, func(w door.Way) bool { return w.Trust != nil })
-	d.Ways = append(d.Ways, door.Way{Mechanism: s.storedPasswords(allSCRAM)})
-	p := admin.Protection{Authorize: func(r *http.Request) *door.Refusal { return s.authorizeAdmin(d, r) }}
+	d.Ways = slices.DeleteFunc(d.Ways, func(w httpauth.Way) bool { return w.Trust != nil })
+	d.Ways = append(d.Ways, httpauth.Way{Mechanism: s.storedPasswords(allSCRAM)})
+	p := admin.Protection{Authorize: func(r *http.Request) *httpauth.Refusal { return s.authorizeAdmin(d, r) }}
 	// A listener for clients with the name ADMIN shares its settings with this one.
 	p.NeedsCertificate = keys.Config().ClientAuth == tls.RequireAndVerifyClientCert
 	// The result of keys.Config changes with the key files, so each connection asks for it again.
@@ -74,10 +74,10 @@ func (s *Security) AdminProtection(address string) (admin.Protection, error) {
 }
 
 // authorizeAdmin implements [admin.Protection.Authorize].
-func (s *Security) authorizeAdmin(d *door.Door, r *http.Request) *door.Refusal {
+func (s *Security) authorizeAdmin(d *httpauth.Authenticator, r *http.Request) *httpauth.Refusal {
 	handlers, _ := s.opts.Serving()
 	if handlers == nil {
-		return door.Unauthorized("the node is starting, and does not know yet what this user may see: try again in a few seconds")
+		return httpauth.Unauthorized("the node is starting, and does not know yet what this user may see: try again in a few seconds")
 	}
 	caller, refusal := d.Login(r)
 	if refusal != nil || handlers.Allows(caller, auth.Describe, auth.ClusterResource) {
@@ -86,7 +86,7 @@ func (s *Security) authorizeAdmin(d *door.Door, r *http.Request) *door.Refusal {
 	user := caller.Principal.Name
 	err := fmt.Errorf("user %s may not describe the cluster; 'kraftgo acl grant %s describe cluster' allows it", escape.Name(user), escape.Argument(user))
 	d.LogRefusal(r, user, err)
-	return door.Unauthorized(err.Error())
+	return httpauth.Unauthorized(err.Error())
 }
 
 // RegistryUsesTLS reports whether the listener of the schema registry speaks HTTPS.
@@ -98,7 +98,7 @@ func (s *Security) RegistryUsesTLS() bool {
 func (s *Security) RegistryProtection() (registry.Protection, error) {
 	d := s.registryDoor()
 	p := registry.Protection{Door: d, Hosts: slices.Concat(s.Hosts, config.SplitList(s.opts.Settings["console.hosts"]))}
-	isUsable := func(w door.Way) bool { return w.Trust == nil || s.RegistryUsesTLS() }
+	isUsable := func(w httpauth.Way) bool { return w.Trust == nil || s.RegistryUsesTLS() }
 	if !d.AllowsAnonymous && !slices.ContainsFunc(d.Ways, isUsable) {
 		s.opts.Log.Warn("no caller can log in to the listener of the schema registry, which takes only the logins of the listeners for clients; " +
 			"client certificates need " + config.RegistryProtocol + "=SASL_SSL, and " + config.RegistryPasswords + "=true adds the passwords of users")
@@ -115,7 +115,7 @@ func (s *Security) RegistryProtection() (registry.Protection, error) {
 	return p, nil
 }
 
-func (s *Security) registryDoor() *door.Door {
+func (s *Security) registryDoor() *httpauth.Authenticator {
 	d := s.newDoor("registry", "schema registry")
 	// The console is anonymous under the same conditions.
 	d.AllowsAnonymous = s.hasAnonymousListener() && !s.RegistryUsesTLS() && !s.adminUsesTLS()

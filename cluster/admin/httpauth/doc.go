@@ -1,4 +1,4 @@
-// Package door has the login for HTTP. A door is a part of a node that callers reach over HTTP.
+// Package httpauth has the login for HTTP. A door is a part of a node that callers reach over HTTP.
 //
 // The listeners for clients decide which credentials count. Each is a [Way] in, and a caller must
 // show all that one way asks for: its certificate, and its password or token.
@@ -12,6 +12,6 @@
 //	                  setting
 //	console           the listeners that need no certificate    as for the registry
 //
-// Package protection makes each [Door] from the node's settings. The console has no Door, since it
+// Package protection makes each [Authenticator] from the node's settings. The console has no Door, since it
 // is a Kafka client and the listener itself checks its login. It has the same [Limits].
-package door
+package httpauth

@@ -1,4 +1,4 @@
-package door
+package httpauth
 
 import (
 	"crypto/tls"
@@ -52,7 +52,7 @@ func (w Way) checkCertificate(r *http.Request) error {
 }
 
 // AskForCertificates returns a configuration of TLS that asks callers for a certificate, if a way needs one.
-func (d *Door) AskForCertificates(own *tls.Config) *tls.Config {
+func (d *Authenticator) AskForCertificates(own *tls.Config) *tls.Config {
 	if own.ClientAuth == tls.RequireAndVerifyClientCert {
 		return own
 	}

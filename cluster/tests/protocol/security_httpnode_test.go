@@ -32,10 +32,10 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
-// doorNode is the node of a [doorCase], with the clients that try its doors.
-type doorNode struct {
+// endpointNode is the node of a [endpointCase], with the clients that try its doors.
+type endpointNode struct {
 	*kraftgotest.Node
-	doorCase
+	endpointCase
 	t            *testing.T
 	addresses    []string // of its listeners
 	sharedPort   string   // of another node, which passes clients to the first listener; "": that has no TLS
@@ -44,28 +44,28 @@ type doorNode struct {
 	certificates map[string]tls.Certificate
 }
 
-type doorLogin struct{ secret, certificate string }
+type endpointLogin struct{ secret, certificate string }
 
 const doorPassword = "green-tea-kettle"
 
 var doorListenerNames = []string{"ONE", "TWO"}
 
-func (n *doorNode) check(err error) {
+func (n *endpointNode) check(err error) {
 	n.t.Helper()
 	if err != nil {
 		n.t.Fatal(err)
 	}
 }
 
-func (n *doorNode) writeFile(content []byte) string {
+func (n *endpointNode) writeFile(content []byte) string {
 	name := filepath.Join(n.t.TempDir(), "file")
 	n.check(os.WriteFile(name, content, 0o600))
 	return name
 }
 
 // startDoors starts two nodes. The first has an open listener too, at which the users are made.
-func startDoors(t *testing.T, c doorCase) *doorNode {
-	n := &doorNode{doorCase: c, t: t, roots: x509.NewCertPool(), certificates: map[string]tls.Certificate{}}
+func startDoors(t *testing.T, c endpointCase) *endpointNode {
+	n := &endpointNode{endpointCase: c, t: t, roots: x509.NewCertPool(), certificates: map[string]tls.Certificate{}}
 	settings := n.newSettings()
 	settings["listeners"] = "PLAINTEXT://" + port.Reserve(t) + "," + n.reserveListeners()
 	if strings.HasSuffix(c.listeners[0].protocol, "SSL") {
@@ -83,7 +83,7 @@ func startDoors(t *testing.T, c doorCase) *doorNode {
 	return n
 }
 
-func (n *doorNode) reserveListeners() string {
+func (n *endpointNode) reserveListeners() string {
 	var list []string
 	n.addresses = nil
 	for i := range n.listeners {
@@ -93,7 +93,7 @@ func (n *doorNode) reserveListeners() string {
 	return strings.Join(list, ",")
 }
 
-func (n *doorNode) newSettings() map[string]string {
+func (n *endpointNode) newSettings() map[string]string {
 	authorities := []*tlskeys.Authority{n.newAuthority("a"), n.newAuthority("b")}
 	own, err := authorities[0].IssueNode("node", []string{"127.0.0.1", "*.kafka.test"}, time.Hour)
 	n.check(err)
@@ -126,7 +126,7 @@ func (n *doorNode) newSettings() map[string]string {
 }
 
 // newAuthority also issues the certificate of a client.
-func (n *doorNode) newAuthority(name string) *tlskeys.Authority {
+func (n *endpointNode) newAuthority(name string) *tlskeys.Authority {
 	authority, err := tlskeys.NewAuthority(time.Hour)
 	n.check(err)
 	user, err := authority.IssueUser("carol", time.Hour)
@@ -137,12 +137,12 @@ func (n *doorNode) newAuthority(name string) *tlskeys.Authority {
 }
 
 // tlsOf returns a configuration that shows the login's certificate, whichever authorities the node names.
-func (n *doorNode) tlsOf(l doorLogin) *tls.Config {
+func (n *endpointNode) tlsOf(l endpointLogin) *tls.Config {
 	certificate := n.certificates[l.certificate]
 	return &tls.Config{RootCAs: n.roots, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &certificate, nil }}
 }
 
-func (n *doorNode) secretsOf(l doorLogin) (user, password, token string) {
+func (n *endpointNode) secretsOf(l endpointLogin) (user, password, token string) {
 	switch l.secret {
 	case "", "none":
 		return "", "", ""
@@ -158,7 +158,7 @@ func (n *doorNode) secretsOf(l doorLogin) (user, password, token string) {
 	return l.secret, doorPassword, ""
 }
 
-func (n *doorNode) listenersTake(l doorLogin) bool {
+func (n *endpointNode) listenersTake(l endpointLogin) bool {
 	for i, listener := range n.listeners {
 		if n.kafkaTakes(l, listener, n.addresses[i]) {
 			return true
@@ -167,12 +167,12 @@ func (n *doorNode) listenersTake(l doorLogin) bool {
 	return false
 }
 
-func (n *doorNode) sharedPortTakes(l doorLogin) bool {
+func (n *endpointNode) sharedPortTakes(l endpointLogin) bool {
 	return n.kafkaTakes(l, n.listeners[0], n.sharedPort)
 }
 
 // kafkaTakes tries a login with each mechanism that can carry it.
-func (n *doorNode) kafkaTakes(l doorLogin, listener doorListener, address string) bool {
+func (n *endpointNode) kafkaTakes(l endpointLogin, listener endpointListener, address string) bool {
 	mechanisms := []sasl.Mechanism{nil}
 	if user, password, token := n.secretsOf(l); token != "" {
 		mechanisms = []sasl.Mechanism{oauth.Auth{Token: token}.AsMechanism()}
@@ -201,14 +201,14 @@ func (n *doorNode) kafkaTakes(l doorLogin, listener doorListener, address string
 	return false
 }
 
-func (n *doorNode) newRequest(method, url, form string) *http.Request {
+func (n *endpointNode) newRequest(method, url, form string) *http.Request {
 	r, err := http.NewRequestWithContext(n.t.Context(), method, url, strings.NewReader(form))
 	n.check(err)
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	return r
 }
 
-func (n *doorNode) send(l doorLogin, r *http.Request) (_ *http.Response, body string) {
+func (n *endpointNode) send(l endpointLogin, r *http.Request) (_ *http.Response, body string) {
 	if user, password, token := n.secretsOf(l); token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	} else if user != "" {
@@ -222,7 +222,7 @@ func (n *doorNode) send(l doorLogin, r *http.Request) (_ *http.Response, body st
 	return response, string(text)
 }
 
-func (n *doorNode) takes(l doorLogin, url string) bool {
+func (n *endpointNode) takes(l endpointLogin, url string) bool {
 	response, text := n.send(l, n.newRequest("GET", url, ""))
 	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusUnauthorized {
 		n.t.Errorf("%s with %v: got %s, %q; want 200 or 401", url, l, response.Status, text)
@@ -230,7 +230,7 @@ func (n *doorNode) takes(l doorLogin, url string) bool {
 	return response.StatusCode == http.StatusOK
 }
 
-func (n *doorNode) consoleTakes(l doorLogin) bool {
+func (n *endpointNode) consoleTakes(l endpointLogin) bool {
 	user, password, token := n.secretsOf(l)
 	response, _ := n.send(l, n.newRequest("POST", n.adminURL+"/login", url.Values{"user": {user}, "password": {password}, "token": {token}}.Encode()))
 	page := n.newRequest("GET", n.adminURL+"/change/create-topic", "")

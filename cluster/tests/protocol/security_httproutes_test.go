@@ -13,7 +13,7 @@ import (
 
 // The routes are read from the source, so that a new one is in the test of the doors at once.
 
-type doorRoute struct{ door, method, path string }
+type endpointRoute struct{ door, method, path string }
 
 // doorOfPackage has the packages below cluster that may serve HTTP.
 var doorOfPackage = map[string]string{"node": "admin", "admin": "admin", "admin/console": "console", "schemas/registry": "registry"}
@@ -34,7 +34,7 @@ var (
 	parameter    = regexp.MustCompile(`\{\w+\}|\*`)
 )
 
-func findRoutes(t *testing.T) (routes []doorRoute) {
+func findRoutes(t *testing.T) (routes []endpointRoute) {
 	tree := os.DirFS("../..")
 	unseen := slices.Clone(computedRoutes)
 	err := fs.WalkDir(tree, ".", func(name string, _ fs.DirEntry, err error) error {
@@ -68,9 +68,9 @@ func findRoutes(t *testing.T) (routes []doorRoute) {
 	return routes
 }
 
-func routesIn(door, source string) (routes []doorRoute) {
+func routesIn(door, source string) (routes []endpointRoute) {
 	for _, match := range routeLiteral.FindAllStringSubmatch(source, -1) {
-		route := doorRoute{door, cmp.Or(match[1], "GET"), match[2] + match[3]}
+		route := endpointRoute{door, cmp.Or(match[1], "GET"), match[2] + match[3]}
 		if door == "console" && slices.Contains(publicRoutes, route.method+" "+route.path) {
 			continue
 		}

@@ -1,4 +1,4 @@
-package door
+package httpauth
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ func TestAFloodOfGuessesIsTurnedAwayAndFillsNoLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const guesses = 200
 		var log strings.Builder
-		d := &Door{Log: slog.New(slog.NewTextHandler(&log, nil))}
+		d := &Authenticator{Log: slog.New(slog.NewTextHandler(&log, nil))}
 		refusals := make(chan *Refusal)
 		for i := range guesses {
 			r := httptest.NewRequest(http.MethodGet, "https://localhost/", nil)

@@ -1,4 +1,4 @@
-package door
+package httpauth
 
 import (
 	"cmp"
@@ -15,8 +15,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 )
 
-// Door logs the callers of one listener in. Any goroutine may call its methods.
-type Door struct {
+// Authenticator logs the callers of one listener in. Any goroutine may call its methods.
+type Authenticator struct {
 	Listener string // its name for ACLs, with which the names of its settings begin
 	Title    string // its name for people
 	Ways     []Way  // in the order in which they are tried
@@ -71,7 +71,7 @@ func credentialOf(r *http.Request) (_ credential, ok bool) {
 }
 
 // Login returns the caller of a request.
-func (d *Door) Login(r *http.Request) (auth.Caller, *Refusal) {
+func (d *Authenticator) Login(r *http.Request) (auth.Caller, *Refusal) {
 	c, hasCredential := credentialOf(r)
 	// In a cluster without logins, clients may still send the one that their former registry needed.
 	isLeftOver := d.AllowsAnonymous && !slices.ContainsFunc(d.Ways, func(w Way) bool { return w.Mechanism != nil })
@@ -90,7 +90,7 @@ func (d *Door) Login(r *http.Request) (auth.Caller, *Refusal) {
 	return caller, nil
 }
 
-func (d *Door) admitAnonymous(r *http.Request) (auth.Caller, *Refusal) {
+func (d *Authenticator) admitAnonymous(r *http.Request) (auth.Caller, *Refusal) {
 	switch {
 	case !d.AllowsAnonymous:
 		return auth.Caller{}, Unauthorized(d.advice(len(d.Ways) == 0))
@@ -100,7 +100,7 @@ func (d *Door) admitAnonymous(r *http.Request) (auth.Caller, *Refusal) {
 	return auth.Caller{Principal: auth.Anonymous, Host: addressOf(r).String(), Listener: d.Listener}, nil
 }
 
-func (d *Door) authenticate(r *http.Request, c credential) (caller auth.Caller, err error) {
+func (d *Authenticator) authenticate(r *http.Request, c credential) (caller auth.Caller, err error) {
 	// Tokens and certificates cannot be guessed, and are cheap to check. So they never wait.
 	if c.mechanism != sasl.Plain {
 		return d.tryWays(r, c)
@@ -113,7 +113,7 @@ func (d *Door) authenticate(r *http.Request, c credential) (caller auth.Caller, 
 }
 
 // tryWays returns the caller that the first way finds whose demands the request meets.
-func (d *Door) tryWays(r *http.Request, c credential) (auth.Caller, error) {
+func (d *Authenticator) tryWays(r *http.Request, c credential) (auth.Caller, error) {
 	var certificateErr, loginErr error
 	for _, w := range d.Ways {
 		if w.mechanismName() != c.mechanism {
@@ -145,7 +145,7 @@ func identify(r *http.Request, w Way, c credential) (auth.Caller, error) {
 }
 
 // refuse logs a failed login, and returns its refusal after the delay.
-func (d *Door) refuse(r *http.Request, c credential, reason error) *Refusal {
+func (d *Authenticator) refuse(r *http.Request, c credential, reason error) *Refusal {
 	d.LogRefusal(r, c.user, reason)
 	if errors.Is(reason, ErrTooManyLogins) {
 		return &Refusal{http.StatusTooManyRequests, TooManyLoginsText}
@@ -160,7 +160,7 @@ func (d *Door) refuse(r *http.Request, c credential, reason error) *Refusal {
 const maxWarningsPerSecond = 20
 
 // LogRefusal logs why a caller was not let in.
-func (d *Door) LogRefusal(r *http.Request, user string, reason error) {
+func (d *Authenticator) LogRefusal(r *http.Request, user string, reason error) {
 	second := time.Now().Unix()
 	if d.warnedSecond.Swap(second) != second {
 		d.warnings.Store(0)
@@ -177,7 +177,7 @@ var loginNames = map[string]string{
 }
 
 // advice says which logins the door takes.
-func (d *Door) advice(isAboutPasswords bool) string {
+func (d *Authenticator) advice(isAboutPasswords bool) string {
 	var logins []string
 	for _, w := range d.Ways {
 		login := loginNames[w.mechanismName()]
