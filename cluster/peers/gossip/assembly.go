@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/peers/lobby"
+	"github.com/kraftgo/kraftgo/cluster/peers/preauth"
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
@@ -232,7 +232,7 @@ func (a *assembly) fetchVote(ctx context.Context, address string) (v vote, err e
 
 // serve starts a goroutine that answers the other nodes until the listener is closed.
 func (a *assembly) serve() {
-	pending := lobby.New(maxPendingStreams)
+	pending := preauth.New(maxPendingStreams)
 	a.running.Go(func() {
 		for {
 			c, err := a.Listen.Accept()
@@ -254,7 +254,7 @@ func (a *assembly) serve() {
 	})
 }
 
-func (a *assembly) serveStream(c net.Conn, guest *lobby.Guest) error {
+func (a *assembly) serveStream(c net.Conn, guest *preauth.Guest) error {
 	if err := c.SetDeadline(time.Now().Add(firstByteTimeout)); err != nil {
 		return err
 	}

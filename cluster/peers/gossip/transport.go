@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
-	"github.com/kraftgo/kraftgo/cluster/peers/lobby"
+	"github.com/kraftgo/kraftgo/cluster/peers/preauth"
 )
 
 // transport is memberlist's transport, over sockets that are bound already. It also receives the
@@ -34,7 +34,7 @@ type transport struct {
 	running      sync.WaitGroup
 	// pending has each open stream that was not passed to memberlist. Either
 	// its first byte has not arrived yet, or it is a hello.
-	pending *lobby.Lobby
+	pending *preauth.Limiter
 
 	isCut atomic.Bool // for tests: the network of this node does not work
 }
@@ -51,7 +51,7 @@ const (
 func newTransport(o *Options, hello func(net.Conn)) *transport {
 	t := &transport{
 		tcp: o.TCP, udp: o.UDP, advertise: o.Advertise, dialer: o.Dial, hello: hello, packets: make(chan *memberlist.Packet, 256), streams: make(chan net.Conn),
-		stop: make(chan struct{}), pending: lobby.New(maxPendingStreams),
+		stop: make(chan struct{}), pending: preauth.New(maxPendingStreams),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.running.Add(2)
@@ -88,7 +88,7 @@ func (t *transport) accept() {
 }
 
 // route reads the first byte of a stream, and passes the stream to memberlist or to hello.
-func (t *transport) route(c net.Conn, guest *lobby.Guest) {
+func (t *transport) route(c net.Conn, guest *preauth.Guest) {
 	defer guest.Leave()
 	defer t.closeOnShutdown(c)()
 	if c.SetDeadline(time.Now().Add(firstByteTimeout)) != nil || t.isCut.Load() {

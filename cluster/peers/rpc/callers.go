@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/kraftgo/kraftgo/cluster/peers/lobby"
+	"github.com/kraftgo/kraftgo/cluster/peers/preauth"
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
 )
 
@@ -20,7 +20,7 @@ func AwaitCaller(ctx context.Context, l net.Listener) net.Addr {
 	var running sync.WaitGroup
 	found := make(chan net.Addr, 1)
 	// Without a bound, idle connections could use up the descriptors, which would end the wait early.
-	pending := lobby.New(defaultMaxHandshakes)
+	pending := preauth.New(defaultMaxHandshakes)
 	for {
 		c, err := l.Accept()
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/kraftgo/kraftgo/cluster/host/socket"
-	"github.com/kraftgo/kraftgo/cluster/peers/lobby"
+	"github.com/kraftgo/kraftgo/cluster/peers/preauth"
 )
 
 // reasonPlain is the reason why a plain connection is refused. It is a part of the protocol: from
@@ -65,7 +65,7 @@ func (o *Options) encryptDialled(ctx context.Context, conn net.Conn) (net.Conn, 
 // accept makes that one first. Then it makes the handshake of this package. The returned stream is
 // the encrypted connection, and secret is the secret on which both sides have agreed. If the
 // connection is plain, stream is conn, and secret is nil.
-func (o *Options) accept(ctx context.Context, conn net.Conn, guest *lobby.Guest) (stream net.Conn, secret []byte, k Kind, peer Identity, err error) {
+func (o *Options) accept(ctx context.Context, conn net.Conn, guest *preauth.Guest) (stream net.Conn, secret []byte, k Kind, peer Identity, err error) {
 	first, err := guest.ReadFirstByte()
 	if err != nil {
 		return nil, nil, 0, Identity{}, fmt.Errorf("handshake: %w", err)

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/peers/lobby"
+	"github.com/kraftgo/kraftgo/cluster/peers/preauth"
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/storage/base/platform"
@@ -40,7 +40,7 @@ type Options struct {
 	HandshakeTimeout   time.Duration // [5 s]
 	WriteTimeout       time.Duration // for one frame [10 s]
 	MaxConnections     int           // accepted and open at a time [4096]
-	MaxHandshakes      int           // connections that are in the handshake; see [lobby.New] [256]
+	MaxHandshakes      int           // connections that are in the handshake; see [preauth.New] [256]
 	MaxCalls           int           // calls of one connection that run at a time [128]
 	Log                *slog.Logger  // [discard]
 }
@@ -165,7 +165,7 @@ type Listener struct {
 	running sync.WaitGroup  // the goroutines that Close waits for
 	ctx     context.Context // ends when the listener closes
 	cancel  context.CancelFunc
-	lobby   *lobby.Lobby // has the connections that are in the handshake
+	lobby   *preauth.Limiter // has the connections that are in the handshake
 
 	findListener atomic.Pointer[func(listener string) AdmitClient] // see ServeClients
 
@@ -193,7 +193,7 @@ func Listen(l net.Listener, o Options) *Listener {
 	for _, k := range []Kind{KindRaft, KindFetch, KindConsole, KindConsoleRelay} {
 		s.streams[k] = make(chan *Conn)
 	}
-	s.lobby = lobby.New(s.opts.MaxHandshakes)
+	s.lobby = preauth.New(s.opts.MaxHandshakes)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns, s.mu.callStreams, s.mu.ready, s.mu.loggedRefusals = map[net.Conn]string{}, map[incarnation]int{}, make(chan struct{}), map[string]time.Time{}
 	s.running.Add(1)
@@ -344,7 +344,7 @@ func (s *Listener) CloseOutdated() {
 
 // handshakeAndServe does the handshake of an accepted connection. It serves a stream of calls until
 // the stream ends, and passes any other stream to the Accept of its kind.
-func (s *Listener) handshakeAndServe(c net.Conn, guest *lobby.Guest) {
+func (s *Listener) handshakeAndServe(c net.Conn, guest *preauth.Guest) {
 	err := c.SetDeadline(time.Now().Add(s.opts.HandshakeTimeout))
 	var k Kind
 	var peer Identity

@@ -1,9 +1,9 @@
-// Package lobby bounds the connections to a port for other nodes that have not yet shown that they
+// Package preauth bounds the connections to a port for other nodes that have not yet shown that they
 // come from one. If a full port only refused new connections, the idle ones of a program that has
 // mistaken the port would keep all nodes out. So those make room.
 //
 // Any goroutine may call the methods.
-package lobby
+package preauth
 
 import (
 	"io"
@@ -15,8 +15,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/host/descriptors"
 )
 
-// Lobby has the connections of one port that are not identified yet.
-type Lobby struct {
+// Limiter has the connections of one port that are not identified yet.
+type Limiter struct {
 	size int
 
 	mu     sync.Mutex
@@ -26,7 +26,7 @@ type Lobby struct {
 
 // Guest is a connection that has entered a lobby.
 type Guest struct {
-	lobby     *Lobby
+	lobby     *Limiter
 	conn      net.Conn
 	ip        string
 	hasSpoken atomic.Bool
@@ -37,8 +37,8 @@ type Guest struct {
 const ampleFiles = 4096
 
 // New returns a lobby for size connections, or for fewer if the process may open few files.
-func New(size int) *Lobby {
-	return &Lobby{size: fitSize(size, descriptors.Limit()), byIP: map[string]int{}}
+func New(size int) *Limiter {
+	return &Limiter{size: fitSize(size, descriptors.Limit()), byIP: map[string]int{}}
 }
 
 func fitSize(size, fileLimit int) int {
@@ -50,7 +50,7 @@ func fitSize(size, fileLimit int) int {
 
 // Enter adds a connection, for which it may close another. If there is no room, it closes c and
 // returns nil.
-func (l *Lobby) Enter(c net.Conn) *Guest {
+func (l *Limiter) Enter(c net.Conn) *Guest {
 	g := &Guest{lobby: l, conn: c}
 	g.ip, _, _ = net.SplitHostPort(c.RemoteAddr().String())
 	victim := l.add(g)
@@ -64,7 +64,7 @@ func (l *Lobby) Enter(c net.Conn) *Guest {
 }
 
 // add returns the guest that must go, which may be g, or nil if there is room for all.
-func (l *Lobby) add(g *Guest) (victim *Guest) {
+func (l *Limiter) add(g *Guest) (victim *Guest) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.guests) >= l.size {
@@ -76,7 +76,7 @@ func (l *Lobby) add(g *Guest) (victim *Guest) {
 	return victim
 }
 
-func (l *Lobby) chooseVictimLocked(newcomer *Guest) *Guest {
+func (l *Limiter) chooseVictimLocked(newcomer *Guest) *Guest {
 	// A node speaks at once, so silent guests go first. Among them the address decides, since the
 	// first byte of a node may not have been read yet.
 	if silent := l.oldestOfLargestLocked(false); silent != nil && l.byIP[silent.ip] >= l.byIP[newcomer.ip] {
@@ -92,7 +92,7 @@ func (l *Lobby) chooseVictimLocked(newcomer *Guest) *Guest {
 
 // oldestOfLargestLocked looks at the guests that have spoken, or at those that have not. It returns
 // the oldest from the address with the most connections, or nil.
-func (l *Lobby) oldestOfLargestLocked(hasSpoken bool) (oldest *Guest) {
+func (l *Limiter) oldestOfLargestLocked(hasSpoken bool) (oldest *Guest) {
 	most := 0
 	for _, g := range l.guests {
 		if count := l.byIP[g.ip]; count > most && g.hasSpoken.Load() == hasSpoken {
@@ -102,7 +102,7 @@ func (l *Lobby) oldestOfLargestLocked(hasSpoken bool) (oldest *Guest) {
 	return oldest
 }
 
-func (l *Lobby) removeLocked(g *Guest) {
+func (l *Limiter) removeLocked(g *Guest) {
 	i := slices.Index(l.guests, g)
 	if i < 0 {
 		return

@@ -1,4 +1,4 @@
-package lobby
+package preauth
 
 import (
 	"net"
@@ -31,7 +31,7 @@ func TestWhichConnectionMakesRoom(t *testing.T) {
 		"a1+ a2+ a3+ b1":  "a1+",
 		"a1+ a2+ b1 a3":   "a3",
 	} {
-		l := &Lobby{size: 3, byIP: map[string]int{}}
+		l := &Limiter{size: 3, byIP: map[string]int{}}
 		var closed []string
 		var entered []*Guest
 		for name := range strings.FieldsSeq(guests) {
