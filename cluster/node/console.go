@@ -70,7 +70,7 @@ func (n *Node) openConsole() error {
 		if n.security.OfEndpoint(i).NeedsCertificate() {
 			continue
 		}
-		entrance := console.Entrance{Connect: dialer.clientOptions(e), CommandFlags: "-b " + escape.Word(e.Advertise)}
+		entrance := console.Endpoint{Connect: dialer.clientOptions(e), CommandFlags: "-b " + escape.Word(e.Advertise)}
 		if e.Protocol != "PLAINTEXT" {
 			entrance.CommandFlags += " --command-config client.properties"
 		}
@@ -130,7 +130,7 @@ type consoleDialer struct {
 	image   func() *metadata.Image
 }
 
-// clientOptions returns [console.Entrance.Connect] for a listener.
+// clientOptions returns [console.Endpoint.Connect] for a listener.
 func (d consoleDialer) clientOptions(own sockets.Endpoint) func(browser string) []kgo.Opt {
 	return func(browser string) []kgo.Opt {
 		return []kgo.Opt{kgo.SeedBrokers(advertisedAddress(own, d.self)), kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {

@@ -20,7 +20,7 @@ func consoleSignOn(setting func(name string) string, c console.Options) (*sso.Pr
 		Scopes: strings.Fields(strings.ReplaceAll(setting("console.oidc.scopes"), ",", " ")), Parameters: config.SplitList(setting("console.oidc.parameters")),
 		UsesIDToken: setting(config.IDTokens) == "true",
 	}
-	takesTokens := func(e console.Entrance) bool { return slices.Contains(e.Mechanisms, sasl.OAuthBearer) }
+	takesTokens := func(e console.Endpoint) bool { return slices.Contains(e.Mechanisms, sasl.OAuthBearer) }
 	switch {
 	case o.Issuer == "" && o.ClientID == "":
 		return nil, nil

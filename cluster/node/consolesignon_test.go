@@ -11,7 +11,7 @@ import (
 )
 
 func TestWrongSettingsOfSignOnNameTheirCause(t *testing.T) {
-	public, tokens := &url.URL{Scheme: "https", Host: "ops.invalid"}, []console.Entrance{{Mechanisms: []string{"OAUTHBEARER"}}}
+	public, tokens := &url.URL{Scheme: "https", Host: "ops.invalid"}, []console.Endpoint{{Mechanisms: []string{"OAUTHBEARER"}}}
 	complete := console.Options{URL: public, Entrances: tokens}
 	for _, c := range []struct {
 		options console.Options
@@ -19,7 +19,7 @@ func TestWrongSettingsOfSignOnNameTheirCause(t *testing.T) {
 		want    string
 	}{
 		{console.Options{Entrances: tokens}, nil, "needs console.url"},
-		{console.Options{URL: public, Entrances: []console.Entrance{{}}}, nil, "with OAUTHBEARER in sasl.enabled.mechanisms"},
+		{console.Options{URL: public, Entrances: []console.Endpoint{{}}}, nil, "with OAUTHBEARER in sasl.enabled.mechanisms"},
 		{complete, map[string]string{"console.oidc.issuer.url": ""}, "console.oidc.issuer.url is missing"},
 		{complete, map[string]string{"console.oidc.client.id": ""}, "client id is missing"},
 		{complete, map[string]string{"console.oidc.authority.file": filepath.Join(t.TempDir(), "ca.pem")}, "console.oidc.authority.file"},

@@ -278,21 +278,21 @@ func TestWhoGetsInWithoutALogin(t *testing.T) {
 	t.Parallel()
 	node := kraftgotest.Start(t, nil)
 	connect := func(string) []kgo.Opt { return []kgo.Opt{kgo.SeedBrokers(node.Client())} }
-	anonymous, login := console.Entrance{Connect: connect}, console.Entrance{Connect: connect, Mechanisms: []string{"PLAIN"}}
+	anonymous, login := console.Endpoint{Connect: connect}, console.Endpoint{Connect: connect, Mechanisms: []string{"PLAIN"}}
 	for _, c := range []struct {
-		entrances         []console.Entrance
+		entrances         []console.Endpoint
 		isOpen            bool
 		from, proxy, want string
 	}{
-		{[]console.Entrance{anonymous}, false, "127.0.0.1:1", "", "Topics"},
-		{[]console.Entrance{anonymous}, false, "10.0.0.1:1", "", "for its own machine"},
-		{[]console.Entrance{anonymous}, false, "127.0.0.1:1", "X-Forwarded-For", "for its own machine"},
-		{[]console.Entrance{anonymous}, false, "127.0.0.1:1", "X-Forwarded-Proto", "for its own machine"},
-		{[]console.Entrance{anonymous}, true, "10.0.0.1:1", "", "Topics"},
-		{[]console.Entrance{login, anonymous}, false, "[::1]:1", "", "Topics"},
-		{[]console.Entrance{login, anonymous}, false, "10.0.0.1:1", "", "A login needs TLS"},
-		{[]console.Entrance{login}, true, "127.0.0.1:1", "", "Use your Kafka login"},
-		{[]console.Entrance{login}, true, "10.0.0.1:1", "", "A login needs TLS"},
+		{[]console.Endpoint{anonymous}, false, "127.0.0.1:1", "", "Topics"},
+		{[]console.Endpoint{anonymous}, false, "10.0.0.1:1", "", "for its own machine"},
+		{[]console.Endpoint{anonymous}, false, "127.0.0.1:1", "X-Forwarded-For", "for its own machine"},
+		{[]console.Endpoint{anonymous}, false, "127.0.0.1:1", "X-Forwarded-Proto", "for its own machine"},
+		{[]console.Endpoint{anonymous}, true, "10.0.0.1:1", "", "Topics"},
+		{[]console.Endpoint{login, anonymous}, false, "[::1]:1", "", "Topics"},
+		{[]console.Endpoint{login, anonymous}, false, "10.0.0.1:1", "", "A login needs TLS"},
+		{[]console.Endpoint{login}, true, "127.0.0.1:1", "", "Use your Kafka login"},
+		{[]console.Endpoint{login}, true, "10.0.0.1:1", "", "A login needs TLS"},
 		{nil, true, "127.0.0.1:1", "", "cannot log you in"},
 	} {
 		handler, err := console.New(console.Options{Entrances: c.entrances, AllowsRemoteAnonymous: c.isOpen, Log: slog.New(slog.DiscardHandler)})

@@ -26,8 +26,8 @@ import (
 //go:embed web
 var web embed.FS
 
-// Entrance is a listener through which the console reaches its cluster.
-type Entrance struct {
+// Endpoint is a listener through which the console reaches its cluster.
+type Endpoint struct {
 	// Connect returns the options of a client for the browser with an address and port. The first seed
 	// must be a broker that is up whenever the console is.
 	Connect      func(browser string) []kgo.Opt
@@ -35,11 +35,11 @@ type Entrance struct {
 	CommandFlags string   // with which a kraftgo command reaches the listener
 }
 
-func (e Entrance) isAnonymous() bool { return len(e.Mechanisms) == 0 }
+func (e Endpoint) isAnonymous() bool { return len(e.Mechanisms) == 0 }
 
 // Options configure a console.
 type Options struct {
-	Entrances []Entrance
+	Entrances []Endpoint
 	// OnToken, if set, makes a token the only way in. It is called with the first token, and with a new
 	// one whenever one was used. Sessions then use the first entrance, whose user is TokenUser.
 	OnToken     func(token string)
@@ -111,7 +111,7 @@ func New(o Options) (*Console, error) {
 		}
 	}
 	if o.NeedsLogin {
-		o.Entrances = slices.DeleteFunc(slices.Clone(o.Entrances), Entrance.isAnonymous)
+		o.Entrances = slices.DeleteFunc(slices.Clone(o.Entrances), Endpoint.isAnonymous)
 	}
 	machine, _ := os.Hostname()
 	o.Hosts = append([]string{"localhost", machine}, o.Hosts...)

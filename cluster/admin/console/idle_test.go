@@ -16,7 +16,7 @@ import (
 func newSessions(t *testing.T) func(user string) *session {
 	c, _ := New(Options{}) // only a registry can be wrong
 	t.Cleanup(c.Close)
-	entrance := Entrance{Connect: func(string) []kgo.Opt {
+	entrance := Endpoint{Connect: func(string) []kgo.Opt {
 		return []kgo.Opt{kgo.Dialer(func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed })}
 	}}
 	return func(user string) *session {

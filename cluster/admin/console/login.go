@@ -34,7 +34,7 @@ func (c *Console) sessionOf(w http.ResponseWriter, r *http.Request) *sessionCore
 	case s != nil:
 		return s
 	}
-	i := slices.IndexFunc(c.opts.Entrances, Entrance.isAnonymous)
+	i := slices.IndexFunc(c.opts.Entrances, Endpoint.isAnonymous)
 	if i < 0 || baseOf(r) != "" || !isLocal(r) && !c.opts.AllowsRemoteAnonymous {
 		redirectToLogin(w, r)
 		return nil
@@ -104,7 +104,7 @@ var (
 )
 
 func (c *Console) offers(mechanisms []string) bool {
-	return slices.ContainsFunc(c.opts.Entrances, func(e Entrance) bool {
+	return slices.ContainsFunc(c.opts.Entrances, func(e Endpoint) bool {
 		return slices.ContainsFunc(e.Mechanisms, func(m string) bool { return slices.Contains(mechanisms, m) })
 	})
 }
@@ -115,7 +115,7 @@ func (c *Console) offersLogin() bool {
 
 // mayLogIn answers the request, and returns false, if its browser cannot log in.
 func (c *Console) mayLogIn(w http.ResponseWriter, r *http.Request) bool {
-	hasAnonymous := slices.ContainsFunc(c.opts.Entrances, Entrance.isAnonymous)
+	hasAnonymous := slices.ContainsFunc(c.opts.Entrances, Endpoint.isAnonymous)
 	switch {
 	case c.opts.OnToken != nil, !c.offersLogin() && hasAnonymous && (isLocal(r) || c.opts.AllowsRemoteAnonymous):
 		http.Redirect(w, r, rootOf(r)+"/", http.StatusSeeOther)

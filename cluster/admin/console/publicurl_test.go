@@ -81,7 +81,7 @@ func TestWhoGetsInAtThePublicURL(t *testing.T) {
 	t.Parallel()
 	node := kraftgotest.Start(t, nil)
 	connect := func(string) []kgo.Opt { return []kgo.Opt{kgo.SeedBrokers(node.Client())} }
-	entrances := []console.Entrance{{Connect: connect}, {Connect: connect, Mechanisms: []string{"PLAIN"}}}
+	entrances := []console.Endpoint{{Connect: connect}, {Connect: connect, Mechanisms: []string{"PLAIN"}}}
 	const here, elsewhere = "127.0.0.1:1", "10.0.0.1:1"
 	for _, c := range []struct{ public, from, request, proto, want string }{
 		{"https://ops.example/k", here, "ops.example/k/topics", "https", "Use your Kafka login"},

@@ -77,7 +77,7 @@ func newRelayPair(t *testing.T, node *kraftgotest.Node, front console.Options) r
 	t.Cleanup(func() { link.Close() })
 	open := func(id int32, o console.Options) *console.Console {
 		o.Log = slog.New(slog.DiscardHandler)
-		o.Entrances = []console.Entrance{{Mechanisms: []string{"PLAIN"}, Connect: func(string) []kgo.Opt { return []kgo.Opt{kgo.SeedBrokers(node.Client())} }}}
+		o.Entrances = []console.Endpoint{{Mechanisms: []string{"PLAIN"}, Connect: func(string) []kgo.Opt { return []kgo.Opt{kgo.SeedBrokers(node.Client())} }}}
 		o.Peers = &console.Peers{Self: id, Dial: func(context.Context, int32) (net.Conn, error) { return net.Dial("tcp", link.Addr().String()) }}
 		c, _ := console.New(o) // only a registry can be wrong
 		t.Cleanup(c.Close)

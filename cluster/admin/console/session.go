@@ -38,7 +38,7 @@ type sessionCore struct {
 	hasLogin bool          // it has logged in with a password or an OAuth token
 	signOn   *renewedLogin // nil: its login is not from a provider
 	browser  netip.Addr
-	flags    string // see [Entrance.CommandFlags]
+	flags    string // see [Endpoint.CommandFlags]
 	began    time.Time
 	pages    turns           // shared by the sessions of a user
 	ctx      context.Context // ends with the session
@@ -81,7 +81,7 @@ type sessions struct {
 
 // newSession returns a session that is not in the list yet. The caller must pass it to addSession, or close
 // its clients.
-func (c *Console) newSession(r *http.Request, e Entrance, more ...kgo.Opt) (_ *session, err error) {
+func (c *Console) newSession(r *http.Request, e Endpoint, more ...kgo.Opt) (_ *session, err error) {
 	s := &sessionCore{console: c, root: rootOf(r), browser: browserOf(r), flags: e.CommandFlags, began: time.Now(), pages: make(turns, maxPagesPerUser)}
 	s.hadCertificate = hasCertificate(r)
 	s.options = slices.Concat(e.Connect(r.RemoteAddr), more, []kgo.Opt{

@@ -100,7 +100,7 @@ func (w *world) connect() *world {
 // serveOwn serves a console as 'kraftgo console' does. It returns its URL, and a channel with its tokens.
 func (w *world) serveOwn(o console.Options) (string, chan string) {
 	tokens := make(chan string, 10)
-	o.Entrances, o.OnToken = []console.Entrance{{Connect: func(string) []kgo.Opt { return w.options }}}, func(token string) { tokens <- token }
+	o.Entrances, o.OnToken = []console.Endpoint{{Connect: func(string) []kgo.Opt { return w.options }}}, func(token string) { tokens <- token }
 	o.Log = slog.New(slog.NewTextHandler(w.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	c, err := console.New(o)
 	w.check(err)

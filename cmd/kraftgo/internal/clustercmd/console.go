@@ -146,7 +146,7 @@ func consoleOptions(c *cli.Context, color string) (o console.Options, err error)
 		flags += " --command-config " + escape.Word(name)
 	}
 	o = console.Options{
-		Entrances:  []console.Entrance{{Connect: func(string) []kgo.Opt { return s.Options }, CommandFlags: flags}},
+		Entrances:  []console.Endpoint{{Connect: func(string) []kgo.Opt { return s.Options }, CommandFlags: flags}},
 		IsReadOnly: c.Bool("read-only"), ForbidsExport: c.Bool("no-export"), Name: cmp.Or(c.String("name"), c.String("profile")), Color: color,
 		Log:          slog.New(slog.NewTextHandler(c.App.ErrWriter, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		ConnectAudit: slog.New(slog.NewTextHandler(c.App.ErrWriter, nil)),
