@@ -17,13 +17,13 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 )
 
 // A mirror notes each ACL and quota that it has created. It removes or changes only those.
 
-var copiedKey = notebook.Copied.Key
+var copiedKey = annotation.Copied.Key
 
 func accessNote(mirror, kind string, entry any) metadata.Resource {
 	return metadata.Resource{Type: metadata.ResourceMirroredAccess, Name: mirror + "/" + kind + "/" + toJSON(entry)}

@@ -8,14 +8,14 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 )
 
 // The note of a copied ACL that allowed something stays for removalMemory after the mirror has removed the ACL. It
 // then has the time of that in removedKey.
 const removalMemory = 7 * 24 * time.Hour
 
-var removedKey = notebook.Removed.Key
+var removedKey = annotation.Removed.Key
 
 func removalTime(m *metadata.Image, note metadata.Resource) (_ time.Time, wasRemoved bool) {
 	at, err := removedNote.Read(m, note.Name)

@@ -10,9 +10,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/wire"
@@ -62,8 +62,8 @@ func (w *reconciler) rememberDefaults(ctx context.Context, d *definition, settin
 	return w.change(ctx, d, func(m *metadata.Image) (records []metadata.Record) {
 		for _, t := range topicsOf(m, w.name) {
 			// An unreadable note stays for the operator.
-			if _, err := notebook.SourceDefaults.Read(m, t.Name); err == nil && known[t.ID] != nil {
-				records = append(records, setValues(m, noteResource(t.Name), map[string]string{notebook.SourceDefaults.Key: toJSON(known[t.ID])})...)
+			if _, err := annotation.SourceDefaults.Read(m, t.Name); err == nil && known[t.ID] != nil {
+				records = append(records, setValues(m, noteResource(t.Name), map[string]string{annotation.SourceDefaults.Key: toJSON(known[t.ID])})...)
 			}
 		}
 		return records
@@ -92,7 +92,7 @@ func (s *Service) inheritedBy(m *metadata.Image, name string) map[string]string 
 	if note == nil {
 		return nil
 	}
-	if stored, _ := notebook.SourceDefaults.Read(m, name); stored != nil { // health reports an unreadable one
+	if stored, _ := annotation.SourceDefaults.Read(m, name); stored != nil { // health reports an unreadable one
 		return stored
 	}
 	w := s.steward(note[control.MirrorKey])
@@ -110,7 +110,7 @@ func (s *Service) lastingNote(m *metadata.Image, name string) map[string]string 
 	if len(inherited) == 0 || m.Level() < metadata.LevelOfSourceDefaults {
 		return nil
 	}
-	return map[string]string{control.MirrorTopicIDKey: m.Topic(name).ID.String(), notebook.SourceDefaults.Key: toJSON(inherited)}
+	return map[string]string{control.MirrorTopicIDKey: m.Topic(name).ID.String(), annotation.SourceDefaults.Key: toJSON(inherited)}
 }
 
 // defaultsCheck collects the defaults of this cluster that delete more than those of sources.

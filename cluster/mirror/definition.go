@@ -12,23 +12,23 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // The keys of a mirror's resource, and of the notes about its topics, besides those of package control.
 var (
-	loginKey    = notebook.MirrorLogin.Key
-	sourceIDKey = notebook.SourceID.Key
-	switchKey   = notebook.Switch.Key
-	endsKey     = notebook.Ends.Key
-	abortedKey  = notebook.Aborted.Key
-	auditKey    = notebook.Audit.Key
+	loginKey    = annotation.MirrorLogin.Key
+	sourceIDKey = annotation.SourceID.Key
+	switchKey   = annotation.Switch.Key
+	endsKey     = annotation.Ends.Key
+	abortedKey  = annotation.Aborted.Key
+	auditKey    = annotation.Audit.Key
 	// These need [metadata.LevelOfMirrorNotes].
-	stoppedKey      = notebook.Stopped.Key
-	sourceEpochsKey = notebook.SourceEpochs.Key
-	unawaitedKey    = notebook.UnawaitedPartitions.Key
+	stoppedKey      = annotation.Stopped.Key
+	sourceEpochsKey = annotation.SourceEpochs.Key
+	unawaitedKey    = annotation.UnawaitedPartitions.Key
 )
 
 // The values of switchKey.
@@ -205,7 +205,7 @@ const entriesPerValue = 1000
 func readList[T any](t topic, key string) (list []T) {
 	for i := 0; ; i++ {
 		var part []T
-		if text := t.note[notebook.PartKey(key, i)]; text == "" || json.Unmarshal([]byte(text), &part) != nil {
+		if text := t.note[annotation.PartKey(key, i)]; text == "" || json.Unmarshal([]byte(text), &part) != nil {
 			return list
 		}
 		list = append(list, part...)
@@ -216,7 +216,7 @@ func readList[T any](t topic, key string) (list []T) {
 func addList[T any](values map[string]string, key string, list []T) map[string]string {
 	for i := 0; len(list) > 0; i++ {
 		n := min(len(list), entriesPerValue)
-		values[notebook.PartKey(key, i)], list = toJSON(list[:n]), list[n:]
+		values[annotation.PartKey(key, i)], list = toJSON(list[:n]), list[n:]
 	}
 	return values
 }

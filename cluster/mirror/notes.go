@@ -9,31 +9,31 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 )
 
 var (
-	definitionNote = notebook.JSON[definition](notebook.MirrorDefinition)
-	abortedNote    = notebook.JSON[[]operate.MirrorTransaction](notebook.Aborted)
-	copiedNote     = notebook.New(notebook.Copied, func(at notebook.Place, _ string) (bool, error) { return true, checkEntry(at.Resource) })
-	removedNote    = notebook.New(notebook.Removed, func(at notebook.Place, text string) (time.Time, error) {
+	definitionNote = annotation.JSON[definition](annotation.MirrorDefinition)
+	abortedNote    = annotation.JSON[[]operate.MirrorTransaction](annotation.Aborted)
+	copiedNote     = annotation.New(annotation.Copied, func(at annotation.Place, _ string) (bool, error) { return true, checkEntry(at.Resource) })
+	removedNote    = annotation.New(annotation.Removed, func(at annotation.Place, text string) (time.Time, error) {
 		removedAt, err := time.Parse(time.RFC3339, text)
 		return removedAt, cmp.Or(err, checkEntry(at.Resource))
 	})
 
 	// A mirror does nothing while one of its notesOfCopies cannot be read.
-	notesOfCopies = notebook.Set{
-		definitionNote, notebook.UnawaitedTopics, notebook.MirroredID, notebook.SourceID, notebook.Switch, notebook.Ends,
-		notebook.Audit, notebook.SourceEpochs, notebook.UnawaitedPartitions, abortedNote,
+	notesOfCopies = annotation.Set{
+		definitionNote, annotation.UnawaitedTopics, annotation.MirroredID, annotation.SourceID, annotation.Switch, annotation.Ends,
+		annotation.Audit, annotation.SourceEpochs, annotation.UnawaitedPartitions, abortedNote,
 	}
-	notesOfAccess = notebook.Set{copiedNote, removedNote}
+	notesOfAccess = annotation.Set{copiedNote, removedNote}
 )
 
 // Notes has the notes that this package decodes.
-var Notes = notebook.Set{notesOfCopies, notesOfAccess, notebook.SourceDefaults}
+var Notes = annotation.Set{notesOfCopies, notesOfAccess, annotation.SourceDefaults}
 
-// IsWhole is for [notebook.JSON].
+// IsWhole is for [annotation.JSON].
 func (d *definition) IsWhole() bool { return len(d.Servers) > 0 }
 
 // checkEntry returns an error if the entry in a name from [accessNote] cannot be read.
@@ -52,7 +52,7 @@ func checkEntry(resource string) error {
 }
 
 // firstOfMirror returns the first of some unreadable notes that belongs to a mirror, or nil.
-func firstOfMirror(m *metadata.Image, mirror string, unreadable []*notebook.Error) error {
+func firstOfMirror(m *metadata.Image, mirror string, unreadable []*annotation.Error) error {
 	for _, e := range unreadable {
 		owner, _, _ := strings.Cut(e.At.Resource, "/")
 		if e.Kind.Type == metadata.ResourceMirroredTopic {
@@ -68,7 +68,7 @@ func firstOfMirror(m *metadata.Image, mirror string, unreadable []*notebook.Erro
 // checkedImage is an image with those of its notesOfCopies that cannot be read.
 type checkedImage struct {
 	image      *metadata.Image
-	unreadable []*notebook.Error
+	unreadable []*annotation.Error
 }
 
 // checkNotes returns an error if a note of a mirror or of its topics cannot be read. It is called

@@ -5,8 +5,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
@@ -22,7 +22,7 @@ const (
 
 // unawaitedTopics returns the sorted names of the topics that the offsets here may be ahead of.
 func (w *reconciler) unawaitedTopics(m *metadata.Image) (names []string) {
-	names, err := notebook.UnawaitedTopics.Read(m, w.name)
+	names, err := annotation.UnawaitedTopics.Read(m, w.name)
 	if err != nil {
 		return []string{allTopics}
 	}

@@ -3,9 +3,9 @@ package node
 import (
 	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 )
 
 // allNotes has every kind of notes in the metadata that can be unreadable.
-var allNotes = notebook.Set{control.Notes, backup.Notes, mirror.Notes}
+var allNotes = annotation.Set{control.Notes, backup.Notes, mirror.Notes}

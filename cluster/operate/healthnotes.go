@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -13,8 +13,8 @@ func init() { assessWith(problems.Notes, (*Health).assessNotes) }
 
 // assessNotes adds each unreadable note once. It needs the reports of all brokers, since they may
 // run different programs.
-func (h *Health) assessNotes(byBroker map[int32][]notebook.Report) {
-	byText := map[string]notebook.Report{}
+func (h *Health) assessNotes(byBroker map[int32][]annotation.Report) {
+	byText := map[string]annotation.Report{}
 	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
 		for _, r := range byBroker[id] {
 			byText[r.Text] = r

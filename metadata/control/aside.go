@@ -2,7 +2,7 @@ package control
 
 import (
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -11,7 +11,7 @@ import (
 type AsideReason string
 
 // ClockFarOff says that the broker's clock differs from the time that most nodes agree on.
-var ClockFarOff = AsideReason(notebook.AsideForClock.Key)
+var ClockFarOff = AsideReason(annotation.AsideForClock.Key)
 
 // IsAside reports whether a broker is set aside for a reason.
 func IsAside(m *metadata.Image, id wire.BrokerID, reason AsideReason) bool {

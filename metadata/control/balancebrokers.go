@@ -5,14 +5,14 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // The balancer does not undo what clients have done to a whole broker. Operators empty a broker before they
 // remove it, and take its preferred leaderships before they stop it, with tools that know no cordon. The note
 // sparedKey about the broker says which it was. Nothing but the balancer reads it.
-var sparedKey = notebook.Spared.Key
+var sparedKey = annotation.Spared.Key
 
 // The values of that note.
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/condition"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -20,8 +20,8 @@ import (
 //   - TOPIC-ID has manualKey if replicas of the topic were assigned by hand;
 //   - TOPIC-ID:PARTITION has moveKey, with a moveNote as JSON, if the balancer has moved the partition.
 var (
-	manualKey = notebook.Manual.Key
-	moveKey   = notebook.Move.Key
+	manualKey = annotation.Manual.Key
+	moveKey   = annotation.Move.Key
 )
 
 // BalanceSetting is the topic setting that says whether the balancer may move the topic.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -150,7 +150,7 @@ func planRemoval(m *metadata.Image, b *metadata.BrokerInfo) []metadata.Record {
 	removal := &metadata.UnregisterBroker{Broker: id, Epoch: b.Epoch}
 	one := []wire.BrokerID{id}
 	e, before := newElectionRules(m.With(removal)), newElectionRules(m)
-	return slices.Concat([]metadata.Record{removal}, removeNote(m, id, unreachedKey), removeNote(m, id, sparedKey), removeNote(m, id, notebook.Recall.Key), removeNote(m, id, startSettingsKey), noteFullness(m, id, FullDirectories{}), EndSuccession(m, id), e.planChanges(func(t *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
+	return slices.Concat([]metadata.Record{removal}, removeNote(m, id, unreachedKey), removeNote(m, id, sparedKey), removeNote(m, id, annotation.Recall.Key), removeNote(m, id, startSettingsKey), noteFullness(m, id, FullDirectories{}), EndSuccession(m, id), e.planChanges(func(t *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
 		want := unchanged(p)
 		want.isr, want.mayLackRecords, want.becomesFsync = without(p.ISR, one), one, e.becameFsync(before, t.Name)
 		// The default minimum of in-sync replicas may fall, which ends the eligibility of others.

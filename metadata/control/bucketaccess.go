@@ -2,13 +2,13 @@ package control
 
 import (
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // LacksBucket says that the broker cannot use the bucket of the backup, while most others can. Leaders
 // upload the records, so the backup would lack the partitions that this broker leads.
-var LacksBucket = AsideReason(notebook.AsideForBucket.Key)
+var LacksBucket = AsideReason(annotation.AsideForBucket.Key)
 
 // BucketAccess says whether a broker can use the bucket of the backup. The zero value means that the
 // broker does not know yet, as after a single failure.

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/condition"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -39,7 +39,7 @@ func ConditionsOf(m *metadata.Image, b *metadata.BrokerInfo) (set condition.Set)
 	if _, ok := notes[string(FarSlower)]; ok {
 		set |= condition.Slow
 	}
-	if _, ok := notes[notebook.FullDirectory.Key]; ok {
+	if _, ok := notes[annotation.FullDirectory.Key]; ok {
 		set |= condition.DirectoryFull
 	}
 	return set | Fullness(notes[string(DiskFull)]).Condition()

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -20,7 +20,7 @@ func withConditions(m *metadata.Image, id wire.BrokerID, set condition.Set) *met
 	}
 	causes := map[condition.Set]metadata.Record{
 		condition.Cordoned:      &metadata.ConfigRecord{Resource: ownResource(id), Name: config.CordonedLogDirs, Value: new("*")},
-		condition.DirectoryFull: note(notebook.FullDirectory.Key, "true"),
+		condition.DirectoryFull: note(annotation.FullDirectory.Key, "true"),
 		condition.Probation:     note(string(OnProbation), "{}"),
 		condition.ClockSkew:     note(string(ClockFarOff), "true"),
 		condition.NoBucket:      note(string(LacksBucket), "true"),

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 )
 
 // Brokers write dead letters without a client, so the settings of a group could move records to where their
@@ -21,9 +21,9 @@ type LetterAuthor struct {
 }
 
 var (
-	authorPrincipalNote = notebook.AuthorPrincipal.Key
-	authorHostNote      = notebook.AuthorHost.Key
-	authorGroupsNote    = notebook.AuthorGroups.Key
+	authorPrincipalNote = annotation.AuthorPrincipal.Key
+	authorHostNote      = annotation.AuthorHost.Key
+	authorGroupsNote    = annotation.AuthorGroups.Key
 )
 
 func notesOfGroup(group string) metadata.Resource {

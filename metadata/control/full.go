@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/condition"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // DiskFull says that all log directories of the broker have only their reserve left. Below
 // [metadata.LevelOfFullDirectories], one such directory is enough.
-var DiskFull = AsideReason(notebook.AsideForRoom.Key)
+var DiskFull = AsideReason(annotation.AsideForRoom.Key)
 
 // Fullness is the value of that note.
 type Fullness string

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/condition"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -56,7 +56,7 @@ func withDirectory(m *metadata.Image, set condition.Set, id wire.BrokerID, topic
 	if !set.Has(condition.DirectoryFull) {
 		return set
 	}
-	letters := m.Config(replicaNotes(id, topic.String()))[notebook.FullReplicas.Key]
+	letters := m.Config(replicaNotes(id, topic.String()))[annotation.FullReplicas.Key]
 	switch {
 	case int(i) >= len(letters):
 	case letters[i] == fullLetter:
@@ -69,7 +69,7 @@ func withDirectory(m *metadata.Image, set condition.Set, id wire.BrokerID, topic
 
 // noteFullness plans that the notes about a broker say what d does.
 func noteFullness(m *metadata.Image, id wire.BrokerID, d FullDirectories) (records []metadata.Record) {
-	set := func(r metadata.Resource, kind *notebook.Kind, value string) {
+	set := func(r metadata.Resource, kind *annotation.Kind, value string) {
 		if m.Config(r)[kind.Key] == value {
 			return
 		}
@@ -79,20 +79,20 @@ func noteFullness(m *metadata.Image, id wire.BrokerID, d FullDirectories) (recor
 		}
 		records = append(records, record)
 	}
-	set(brokerNotes(id), notebook.AsideForRoom, string(d.All))
+	set(brokerNotes(id), annotation.AsideForRoom, string(d.All))
 	isListed := ""
 	for _, topic := range slices.Sorted(maps.Keys(d.Topics)) {
 		isListed = "true"
-		set(replicaNotes(id, topic), notebook.FullReplicas, string(d.Topics[topic]))
+		set(replicaNotes(id, topic), annotation.FullReplicas, string(d.Topics[topic]))
 	}
-	if m.Config(brokerNotes(id))[notebook.FullDirectory.Key] != "" {
+	if m.Config(brokerNotes(id))[annotation.FullDirectory.Key] != "" {
 		prefix := replicaNotes(id, "").Name
 		for _, name := range m.ConfigResources(metadata.ResourceBrokerNotes) {
 			if topic, isOwn := strings.CutPrefix(name, prefix); isOwn && d.Topics[topic] == nil {
-				set(replicaNotes(id, topic), notebook.FullReplicas, "")
+				set(replicaNotes(id, topic), annotation.FullReplicas, "")
 			}
 		}
 	}
-	set(brokerNotes(id), notebook.FullDirectory, isListed)
+	set(brokerNotes(id), annotation.FullDirectory, isListed)
 	return records
 }

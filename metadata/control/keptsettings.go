@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -19,7 +19,7 @@ import (
 // nor imposes its value on the others.
 
 // startSettingsKey is the note about a broker that has its [StartSettings].
-var startSettingsKey = notebook.StartSettings.Key
+var startSettingsKey = annotation.StartSettings.Key
 
 // StartSettings has a broker's values of [config.KeptByCluster], each under the first name of its
 // property.
@@ -63,7 +63,7 @@ func keptValue(m *metadata.Image, name string) (value string, ok bool) {
 	if _, ok := m.Config(wholeCluster)[metadata.KeptPrefix+name]; !ok {
 		return "", false
 	}
-	value, err := notebook.KeptSetting.ReadAt(m, notebook.Place{Key: metadata.KeptPrefix + name})
+	value, err := annotation.KeptSetting.ReadAt(m, annotation.Place{Key: metadata.KeptPrefix + name})
 	if err != nil {
 		return safestValues[name], true
 	}
@@ -123,7 +123,7 @@ func NoteStartSettings(m *metadata.Image, id wire.BrokerID, epoch wire.BrokerEpo
 		return nil
 	}
 	all := []StartSettings{reported}
-	areAllKnown := notebook.KeptSetting.Unreadable(m) == nil
+	areAllKnown := annotation.KeptSetting.Unreadable(m) == nil
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		if b.Broker != id {
 			s, err := startSettingsNotes.Read(m, brokerNotes(b.Broker).Name)

@@ -2,20 +2,20 @@ package control
 
 import (
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // The keys of the note about a mirrored topic that say whether clients may write to it. Package
 // cluster/mirror writes the notes, and metadata/FORMAT.md has all keys.
 var (
-	MirrorKey         = notebook.MirroredBy.Key // the mirror's name
-	MirrorTopicIDKey  = notebook.MirroredID.Key // the note does not hold for another topic with the same name
-	MirrorWritableKey = notebook.Writable.Key
+	MirrorKey         = annotation.MirroredBy.Key // the mirror's name
+	MirrorTopicIDKey  = annotation.MirroredID.Key // the note does not hold for another topic with the same name
+	MirrorWritableKey = annotation.Writable.Key
 )
 
 // MirrorDefinitionKey is the key of a mirror's definition, which has no secret.
-var MirrorDefinitionKey = notebook.MirrorDefinition.Key
+var MirrorDefinitionKey = annotation.MirrorDefinition.Key
 
 // MirrorNote returns the note about a topic that a mirror has created, or nil. The caller must not write to it.
 func MirrorNote(m *metadata.Image, topic string) map[string]string {
@@ -29,7 +29,7 @@ func MirrorNote(m *metadata.Image, topic string) map[string]string {
 	}
 	if t.ID.String() != note[MirrorTopicIDKey] {
 		// An unreadable id may be that of this topic, which must not become writable.
-		if _, err := notebook.MirroredID.Read(m, topic); err == nil {
+		if _, err := annotation.MirroredID.Read(m, topic); err == nil {
 			return nil
 		}
 	}

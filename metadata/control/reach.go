@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -14,7 +14,7 @@ import (
 // [metadata.ResourceBrokerNotes], whose name is the broker's id.
 
 // unreachedKey is the note with an [Unreached] as JSON.
-var unreachedKey = notebook.Unreached.Key
+var unreachedKey = annotation.Unreached.Key
 
 func brokerNotes(id wire.BrokerID) metadata.Resource {
 	return metadata.Resource{Type: metadata.ResourceBrokerNotes, Name: strconv.Itoa(int(id))}

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/condition"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -28,7 +28,7 @@ func isRecalling(m *metadata.Image, b *metadata.BrokerInfo) bool {
 	if b == nil || b.Fenced {
 		return false
 	}
-	epoch, ok := m.Config(brokerNotes(b.Broker))[notebook.Recall.Key]
+	epoch, ok := m.Config(brokerNotes(b.Broker))[annotation.Recall.Key]
 	return ok && epoch == fmt.Sprint(b.Epoch)
 }
 
@@ -40,7 +40,7 @@ func BeginRecall(m *metadata.Image, b *metadata.BrokerInfo) []metadata.Record {
 	if m.Level() < metadata.LevelOfRecalls || isRecalling(m, b) || !slices.ContainsFunc(m.Live(), isSlow) {
 		return nil
 	}
-	return []metadata.Record{&metadata.ConfigRecord{Resource: brokerNotes(b.Broker), Name: notebook.Recall.Key, Value: new(fmt.Sprint(b.Epoch))}}
+	return []metadata.Record{&metadata.ConfigRecord{Resource: brokerNotes(b.Broker), Name: annotation.Recall.Key, Value: new(fmt.Sprint(b.Epoch))}}
 }
 
 // AwaitsRecall reports whether an ISR would be too small without a broker, and a slow replica has yet to join it.

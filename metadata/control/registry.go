@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -62,9 +62,9 @@ func WantsRegistry(m *metadata.Image) bool { return m.Config(registryNotes)[list
 var registryNotes = metadata.Resource{Type: metadata.ResourceRegistry}
 
 var (
-	listenKey   = notebook.RegistryListens.Key
-	reservedKey = notebook.ReservedSchemaID.Key
-	skippedKey  = notebook.SkippedSchemaID.Key
+	listenKey   = annotation.RegistryListens.Key
+	reservedKey = annotation.ReservedSchemaID.Key
+	skippedKey  = annotation.SkippedSchemaID.Key
 )
 
 // SchemaIDBlockSize is how many ids a leader of the registry reserves at once. The rest of a block is lost with its leadership.
@@ -73,8 +73,8 @@ const SchemaIDBlockSize = 20
 // ReservedSchemaIDs returns the highest id of a schema that is reserved, and the highest one that must not be given any more.
 // While a note cannot be read, no id counts as reserved, and none may be given.
 func ReservedSchemaIDs(m *metadata.Image) (highest, skipped int32) {
-	highest, highestErr := notebook.ReservedSchemaID.Read(m, "")
-	skipped, skippedErr := notebook.SkippedSchemaID.Read(m, "")
+	highest, highestErr := annotation.ReservedSchemaID.Read(m, "")
+	skipped, skippedErr := annotation.SkippedSchemaID.Read(m, "")
 	if highestErr != nil || skippedErr != nil {
 		return 0, math.MaxInt32
 	}

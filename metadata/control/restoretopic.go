@@ -5,18 +5,18 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // reservedNames has the id of each topic that is being restored from the backup, by its name. No other topic gets such a name.
-var reservedNames = metadata.Resource{Type: metadata.ResourceBackup, Name: notebook.ReservedName.Resource}
+var reservedNames = metadata.Resource{Type: metadata.ResourceBackup, Name: annotation.ReservedName.Resource}
 
 // ReservedID returns the id that the topic with a name gets when its restore ends; zero: none is being restored.
 func ReservedID(m *metadata.Image, name string) (wire.TopicID, error) {
-	return notebook.ReservedName.ReadAt(m, notebook.Place{Resource: reservedNames.Name, Key: name})
+	return annotation.ReservedName.ReadAt(m, annotation.Place{Resource: reservedNames.Name, Key: name})
 }
 
 // IsReserved reports whether a name is that of a topic which is being restored.
@@ -27,7 +27,7 @@ func IsReserved(m *metadata.Image, name string) bool {
 
 // LacksReservedIDs reports whether [ReservedIDs] leaves out an id that cannot be read. Any unknown
 // topic may then be one that is being restored.
-func LacksReservedIDs(m *metadata.Image) bool { return notebook.ReservedName.Unreadable(m) != nil }
+func LacksReservedIDs(m *metadata.Image) bool { return annotation.ReservedName.Unreadable(m) != nil }
 
 // ReservedIDs returns the ids of the topics that are being restored.
 func ReservedIDs(m *metadata.Image) (ids []wire.TopicID) {

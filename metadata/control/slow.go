@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/condition"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // FarSlower says that the broker is far slower than its peers. Leaders then also leave it out of
 // the ISRs that can spare it.
-var FarSlower = AsideReason(notebook.AsideForSlowness.Key)
+var FarSlower = AsideReason(annotation.AsideForSlowness.Key)
 
 // OnProbation says that the broker was slow again and again, and has kept up for a while since.
-var OnProbation = AsideReason(notebook.Probation.Key)
+var OnProbation = AsideReason(annotation.Probation.Key)
 
 // SlowNote is the note of a broker that is set aside for being slow, or is on probation after that.
 type SlowNote struct {
@@ -92,7 +92,7 @@ func ReturnSlow(m *metadata.Image, id wire.BrokerID) []metadata.Record {
 		return removeNote(m, id, string(OnProbation))
 	}
 	count := strconv.Itoa(returnsOf(m, id) + 1)
-	return append(records, &metadata.ConfigRecord{Resource: brokerNotes(id), Name: notebook.Returns.Key, Value: &count})
+	return append(records, &metadata.ConfigRecord{Resource: brokerNotes(id), Name: annotation.Returns.Key, Value: &count})
 }
 
 // BeginProbation plans that a slow broker may rejoin the ISRs, and still leads only as a last resort.
@@ -127,11 +127,11 @@ func demotionOf(m *metadata.Image, id wire.BrokerID) (SlowNote, AsideReason) {
 
 // ForgetReturns plans that a broker's next slowness is no relapse.
 func ForgetReturns(m *metadata.Image, id wire.BrokerID) []metadata.Record {
-	return removeNote(m, id, notebook.Returns.Key)
+	return removeNote(m, id, annotation.Returns.Key)
 }
 
 func returnsOf(m *metadata.Image, id wire.BrokerID) int {
-	count, _ := strconv.Atoi(m.Config(brokerNotes(id))[notebook.Returns.Key]) // 0 after an error
+	count, _ := strconv.Atoi(m.Config(brokerNotes(id))[annotation.Returns.Key]) // 0 after an error
 	return count
 }
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
@@ -19,7 +19,7 @@ import (
 // leader.
 
 // successorKey is the note about a predecessor that has the id of its successor.
-var successorKey = notebook.Successor.Key
+var successorKey = annotation.Successor.Key
 
 // SuccessorOf returns the successor of a broker, or nil if it has none. The broker may not be fenced
 // yet. A cordoned broker passes nothing on, and takes nothing over.
@@ -40,7 +40,7 @@ func notedSuccessor(m *metadata.Image, b *metadata.BrokerInfo) *metadata.BrokerI
 	if _, ok := m.Config(resource)[successorKey]; !ok {
 		return nil
 	}
-	id, err := notebook.Successor.Read(m, resource.Name)
+	id, err := annotation.Successor.Read(m, resource.Name)
 	if err != nil {
 		return nil // no broker takes over, and b is not removed
 	}

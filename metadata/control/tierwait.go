@@ -2,7 +2,7 @@ package control
 
 import (
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
@@ -38,5 +38,5 @@ const BackupAdvice = "The backup has the records up to its newest point. From le
 
 // HasBackup reports whether the cluster has taken a point of a backup, and has not ended that.
 func HasBackup(m *metadata.Image) bool {
-	return m.Config(metadata.Resource{Type: metadata.ResourceBackup})[notebook.Point.Key] != ""
+	return m.Config(metadata.Resource{Type: metadata.ResourceBackup})[annotation.Point.Key] != ""
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
@@ -17,37 +17,37 @@ import (
 var notes = metadata.Resource{Type: metadata.ResourceBackup}
 
 var (
-	pointKey    = notebook.Point.Key          // a committed
-	writtenKey  = notebook.Written.Key        // a written
-	problemKey  = notebook.BackupProblem.Key  // why the last try took no point
-	damageKey   = notebook.Damage.Key         // a backupstatus.Damage
-	restoreKey  = notebook.Restore.Key        // a restoreNote
-	restoredKey = notebook.RestoredAt.Key     // when the restore of this cluster ended, in Unix milliseconds
-	takeOverKey = notebook.TakeOver.Key       // a committed with the restored point, until this cluster has its own
-	tieringKey  = notebook.TieringProblem.Key // why the tiering needs an operator
-	noteKey     = notebook.Deleted.Key        // in the other resources
+	pointKey    = annotation.Point.Key          // a committed
+	writtenKey  = annotation.Written.Key        // a written
+	problemKey  = annotation.BackupProblem.Key  // why the last try took no point
+	damageKey   = annotation.Damage.Key         // a backupstatus.Damage
+	restoreKey  = annotation.Restore.Key        // a restoreNote
+	restoredKey = annotation.RestoredAt.Key     // when the restore of this cluster ended, in Unix milliseconds
+	takeOverKey = annotation.TakeOver.Key       // a committed with the restored point, until this cluster has its own
+	tieringKey  = annotation.TieringProblem.Key // why the tiering needs an operator
+	noteKey     = annotation.Deleted.Key        // in the other resources
 )
 
 var (
-	pointNote          = notebook.JSON[committed](notebook.Point)
-	takeOverNote       = notebook.JSON[committed](notebook.TakeOver)
-	writtenNote        = notebook.JSON[written](notebook.Written)
-	damageNote         = notebook.JSON[*backupstatus.Damage](notebook.Damage)
-	clusterRestoreNote = notebook.JSON[restoreNote](notebook.Restore)
-	savingNotes        = notebook.JSON[deletion](notebook.Saving)
-	deletedNotes       = notebook.JSON[deletion](notebook.Deleted)
-	topicRestoreNotes  = notebook.JSON[topicRestore](notebook.TopicRestore)
+	pointNote          = annotation.JSON[committed](annotation.Point)
+	takeOverNote       = annotation.JSON[committed](annotation.TakeOver)
+	writtenNote        = annotation.JSON[written](annotation.Written)
+	damageNote         = annotation.JSON[*backupstatus.Damage](annotation.Damage)
+	clusterRestoreNote = annotation.JSON[restoreNote](annotation.Restore)
+	savingNotes        = annotation.JSON[deletion](annotation.Saving)
+	deletedNotes       = annotation.JSON[deletion](annotation.Deleted)
+	topicRestoreNotes  = annotation.JSON[topicRestore](annotation.TopicRestore)
 
 	// notesOfPoints has all that a new point reads, replaces or removes.
-	notesOfPoints = notebook.Set{
-		pointNote, takeOverNote, writtenNote, damageNote, notebook.BackupProblem, notebook.TieringProblem, savingNotes, deletedNotes, topicRestoreNotes,
+	notesOfPoints = annotation.Set{
+		pointNote, takeOverNote, writtenNote, damageNote, annotation.BackupProblem, annotation.TieringProblem, savingNotes, deletedNotes, topicRestoreNotes,
 	}
 )
 
 // Notes has the notes that this package decodes.
-var Notes = notebook.Set{notesOfPoints, clusterRestoreNote, notebook.RestoredAt}
+var Notes = annotation.Set{notesOfPoints, clusterRestoreNote, annotation.RestoredAt}
 
-// These methods are for [notebook.JSON].
+// These methods are for [annotation.JSON].
 
 func (c *committed) IsWhole() bool    { return c.Point != nil }
 func (n *restoreNote) IsWhole() bool  { return n.Address != "" }
@@ -90,7 +90,7 @@ type written struct {
 // maxNotePart is below the limit of a record. A longer note goes on under the keys KEY.1, KEY.2 and so on.
 const maxNotePart = 100 << 10
 
-func partKey(key string, i int) string { return notebook.PartKey(key, i) }
+func partKey(key string, i int) string { return annotation.PartKey(key, i) }
 
 // noteResource returns a resource that has a single note, under noteKey.
 func noteResource(name string) metadata.Resource {
@@ -121,8 +121,8 @@ func readState(m *metadata.Image) (s state, _ error) {
 	s.takeOver, errs[1] = takeOverNote.Read(m, "")
 	s.written, errs[2] = writtenNote.Read(m, "")
 	s.damage, errs[3] = damageNote.Read(m, "")
-	s.problem, errs[4] = notebook.BackupProblem.Read(m, "")
-	s.tiering, errs[5] = notebook.TieringProblem.Read(m, "")
+	s.problem, errs[4] = annotation.BackupProblem.Read(m, "")
+	s.tiering, errs[5] = annotation.TieringProblem.Read(m, "")
 	return s, cmp.Or(errs[:]...)
 }
 
@@ -157,7 +157,7 @@ func removeResource(m *metadata.Image, r metadata.Resource) []metadata.Record {
 
 // RestoredAt returns when the restore of a cluster ended, or the zero time if it was not restored.
 func RestoredAt(m *metadata.Image) time.Time {
-	at, err := notebook.RestoredAt.Read(m, "")
+	at, err := annotation.RestoredAt.Read(m, "")
 	if err != nil {
 		// The latest possible time makes sure that no transaction commits which the restore has cut.
 		return time.Now()

@@ -7,8 +7,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
@@ -17,7 +17,7 @@ import (
 var (
 	Certificates = newReport[[]measure.Certificate](measure.CertificatesSetting, "certificates")
 	Room         = newReport[[]measure.Room](measure.RoomSetting, "room on disks")
-	Notes        = newReport[[]notebook.Report](notebook.ReportSetting, "notes")
+	Notes        = newReport[[]annotation.Report](annotation.ReportSetting, "notes")
 	Backup       = newReport[backupstatus.Status](config.BackupStatus, "backup")
 	Speed        = newReport[measure.SpeedStatus](measure.SpeedStatusSetting, "delays")
 	Clock        = newReport[measure.ClockStatus](measure.ClockStatusSetting, "clock")

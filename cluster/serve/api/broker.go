@@ -24,8 +24,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 	"github.com/kraftgo/kraftgo/cluster/serve/shares"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
@@ -80,7 +80,7 @@ type Broker struct {
 	// HasLostProtection returns the value of [config.ProtectionLost]; nil: it is not reported.
 	HasLostProtection func() bool
 	Backup            Backup            // nil: requests about the backup are ignored, as Kafka does
-	Notes             notebook.Set      // those that are reported and repaired if they cannot be read
+	Notes             annotation.Set    // those that are reported and repaired if they cannot be read
 	Registry          *registry.Service // nil: requests to the schema registry are ignored, and no topic may validate records
 	// Alive reports whether this broker has a session with the controller, see
 	// [lifecycle.Agent.Alive].

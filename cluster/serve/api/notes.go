@@ -4,8 +4,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/metadata/notebook"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -13,9 +13,9 @@ import (
 const maxReportedNotes = 10
 
 // ReportNotes returns the notes in the metadata that this broker cannot read.
-func (b *Broker) ReportNotes() []notebook.Report {
+func (b *Broker) ReportNotes() []annotation.Report {
 	unreadable := b.Notes.Unreadable(b.Controller.Image())
-	reports := []notebook.Report{}
+	reports := []annotation.Report{}
 	for _, e := range unreadable[:min(len(unreadable), maxReportedNotes)] {
 		reports = append(reports, e.Report())
 	}

@@ -1,4 +1,4 @@
-package notebook
+package annotation
 
 import (
 	"github.com/kraftgo/kraftgo/metadata"

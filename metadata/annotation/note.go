@@ -1,4 +1,4 @@
-// Package notebook defines the notes that kraftgo keeps in the metadata. A note is a config record
+// Package annotation defines the notes that kraftgo keeps in the metadata. A note is a config record
 // of a resource type that Kafka does not have. table.go lists all kinds of notes, and
 // metadata/FORMAT.md describes their contents.
 //
@@ -6,7 +6,7 @@
 // absent, or an [*Error]. A note that cannot be read never counts as absent: the work that needs it
 // pauses, deletes nothing, and leaves the note as it is. The cluster's health reports it until an
 // operator replaces or removes it.
-package notebook
+package annotation
 
 import (
 	"cmp"
