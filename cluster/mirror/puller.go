@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -82,7 +82,7 @@ func (p *puller) wake(added ...*partitionCopy) {
 }
 
 func (p *puller) run(ctx context.Context) {
-	worker := p.link.follower.service.opts.Duties.Start(ctx, duty.Mirrors, "mirror "+p.link.follower.name)
+	worker := p.link.follower.service.opts.Duties.Start(ctx, background.Mirrors, "mirror "+p.link.follower.name)
 	for ctx.Err() == nil {
 		worker.Expect(sourceTimeout)
 		select {

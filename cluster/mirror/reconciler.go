@@ -13,7 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -63,7 +63,7 @@ type reconciler struct {
 	ctx     context.Context
 	woken   chan struct{}
 	schemas schemaCopy
-	worker  *duty.Worker
+	worker  *background.Worker
 	// turn holds a token while a task or a request that changes the mirror runs. It guards the fields up to mu.
 	turn    chan struct{}
 	offsets offsetMemory
@@ -90,7 +90,7 @@ type reconciler struct {
 func startReconciler(s *Service, name string) *reconciler {
 	w := &reconciler{service: s, name: name, woken: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	w.ctx, w.cancel = context.WithCancel(s.ctx)
-	w.worker = s.opts.Duties.Start(w.ctx, duty.Mirrors, "mirror "+name)
+	w.worker = s.opts.Duties.Start(w.ctx, background.Mirrors, "mirror "+name)
 	w.schemas.woken = make(chan struct{}, 1)
 	s.running.Go(w.followSchemas)
 	s.running.Go(func() {

@@ -18,7 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -42,7 +42,7 @@ type Options struct {
 	MemoryBytes  int64              // that the node may use; 0: not known
 	Dial         clientlogin.Dial   // opens connections to a source; nil: over TCP
 
-	Duties *duty.Board // may be nil
+	Duties *background.TaskStatuses // may be nil
 }
 
 // Service runs all mirrors on one broker. Any goroutine may call its methods.

@@ -31,7 +31,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -46,7 +46,7 @@ type Node struct {
 	live      liveSettings
 	run       *runState
 	clock     *clock.Clock
-	duties    *duty.Board
+	duties    *background.TaskStatuses
 	meter     *vitals.Meter
 
 	seeds     seeds.Seeds
@@ -137,7 +137,7 @@ func start(ctx context.Context, c Config, inherited map[string]string) (*Node, e
 // newNode returns a node that has opened nothing yet.
 func newNode(c Config, testHooks hooks.Hooks) *Node {
 	n := &Node{config: c, log: c.Log, endLog: func() {}, testHooks: testHooks, run: newRunState(c.Log), clock: clock.New(testHooks.ClockError)}
-	n.duties = duty.NewBoard()
+	n.duties = background.NewTaskStatuses()
 	n.meter = vitals.NewMeter()
 	n.reports = map[*problems.Report]func() any{}
 	n.controlPlane.opened = make(chan struct{})

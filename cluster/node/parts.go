@@ -23,7 +23,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -63,7 +63,7 @@ func (p parts) HasMetadata() bool {
 	}
 }
 
-func (p parts) Duties() *duty.Board { return p.n.duties }
+func (p parts) Duties() *background.TaskStatuses { return p.n.duties }
 
 func (p parts) HasAgreedOnTime() bool { return p.n.clock.Read().WasAgreed }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/bucket/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -24,7 +24,7 @@ func startBucketTransport(n *Node) *bucketlink.Transport {
 		LagMax: func() time.Duration {
 			return config.Milliseconds(n.settings.Int(n.metadata.Image(), "replica.lag.time.max.ms"))
 		},
-		Duty: n.duties.Start(n.run.ctx, duty.BucketReplication, ""), Log: n.log,
+		Duty: n.duties.Start(n.run.ctx, background.BucketReplication, ""), Log: n.log,
 	}
 	o.Store, o.NoStore = openReplicationStore(n.config.Settings)
 	if o.NoStore != nil && n.config.Settings[config.ReplicationBucketURL] != "" {

@@ -11,7 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
 	"github.com/kraftgo/kraftgo/coordinator/groups/streams"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/record"
@@ -33,7 +33,7 @@ func (s *groupShard) Load(store *kv.Partition) error {
 		}
 	}
 	now := s.now().Now
-	s.expiry = s.c.opts.Duties.Start(context.Background(), duty.OffsetExpiry, fmt.Sprint("__consumer_offsets-", s.Partition()))
+	s.expiry = s.c.opts.Duties.Start(context.Background(), background.OffsetExpiry, fmt.Sprint("__consumer_offsets-", s.Partition()))
 	s.nextCleanup = now + s.c.config().OffsetsRetentionCheck
 	s.nextTopicCleanup = now // topics may have been deleted while the partition had no coordinator
 	s.WakeAt(now)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 	"github.com/kraftgo/kraftgo/wire/record"
@@ -32,12 +32,12 @@ type groupShard struct {
 	joins map[classic.Token]func(*message.JoinGroupResponse)
 	syncs map[classic.Token]func(*message.SyncGroupResponse)
 
-	nextCleanup         time.Duration // when to delete expired offsets next
-	expiry              *duty.Worker  // gets the results of that; nil: the shard is not loaded
-	nextGroupDue        time.Duration // no group has due work before that time
-	nextTopicCleanup    time.Duration // when to look for offsets of deleted topics
-	topicCleanupRunning bool          // the clean-up of offsets of deleted topics is running
-	cleanupRunning      bool          // the clean-up of expired offsets is running
+	nextCleanup         time.Duration      // when to delete expired offsets next
+	expiry              *background.Worker // gets the results of that; nil: the shard is not loaded
+	nextGroupDue        time.Duration      // no group has due work before that time
+	nextTopicCleanup    time.Duration      // when to look for offsets of deleted topics
+	topicCleanupRunning bool               // the clean-up of offsets of deleted topics is running
+	cleanupRunning      bool               // the clean-up of expired offsets is running
 
 	// metadataCoversLog is true when this broker's metadata is known to be as new as every offset
 	// in the log. It stays true, since new offsets are checked against this metadata.

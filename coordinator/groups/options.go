@@ -7,7 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -95,5 +95,5 @@ type Options struct {
 	// AgreedTime is that of [shard.Options].
 	AgreedTime func() (now time.Time, isAgreed bool)
 
-	Duties *duty.Board // may be nil
+	Duties *background.TaskStatuses // may be nil
 }

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -30,7 +30,7 @@ type Options struct {
 	MayServe func() bool
 	Confirm  shard.ConfirmFunc
 	IDs      IDs
-	Duties   *duty.Board // may be nil
+	Duties   *background.TaskStatuses // may be nil
 }
 
 // Coordinator is the coordinator of schemas on one broker. Any goroutine may call its methods.

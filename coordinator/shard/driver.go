@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -15,8 +15,8 @@ import (
 // Driver has the shards of one internal topic on this broker. Any goroutine may call its methods.
 type Driver struct {
 	opts      Options
-	start     time.Time    // the time 0 of the shards' clock
-	following *duty.Worker // gets the results of applyFollowed
+	start     time.Time          // the time 0 of the shards' clock
+	following *background.Worker // gets the results of applyFollowed
 
 	// mu protects the fields below. The mutex of a shard's inbox may be locked while mu is locked,
 	// and not the other way round.
@@ -44,7 +44,7 @@ func New(o Options) *Driver {
 	return &Driver{
 		opts: o, start: o.Now(), shards: map[wire.Partition]*Shard{}, applierEnded: map[wire.Partition]<-chan struct{}{},
 		followed:  followed{grown: map[wire.TopicIDPartition]int{}, due: map[wire.TopicIDPartition]bool{}, retries: map[wire.TopicIDPartition]*time.Timer{}},
-		following: o.Duties.Start(context.Background(), duty.OffsetStore, ""),
+		following: o.Duties.Start(context.Background(), background.OffsetStore, ""),
 	}
 }
 

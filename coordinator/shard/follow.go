@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -88,7 +88,7 @@ func (d *Driver) noteFollowed(id wire.TopicIDPartition, err error) {
 		if retry != nil {
 			retry.Stop()
 		}
-		d.followed.retries[id] = time.AfterFunc(duty.RetryPause, func() { d.FollowedLogGrew(id, MaxUnappliedBytes) })
+		d.followed.retries[id] = time.AfterFunc(background.RetryPause, func() { d.FollowedLogGrew(id, MaxUnappliedBytes) })
 	}
 }
 

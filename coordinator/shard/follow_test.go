@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -36,7 +36,7 @@ func TestAFollowerThatCannotUpdateItsStoreFailsUntilThatEnds(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			board := duty.NewBoard()
+			board := background.NewTaskStatuses()
 			go board.Run(t.Context())
 			l := &unreadableLog{damagedLog: newDamagedLog(t)}
 			b := newReportingBroker(t, l, board)
@@ -47,7 +47,7 @@ func TestAFollowerThatCannotUpdateItsStoreFailsUntilThatEnds(t *testing.T) {
 				t.Errorf("the failure is %q, want one with the partition and without the group", got)
 			}
 			end(b, l)
-			time.Sleep(2 * duty.RetryPause)
+			time.Sleep(2 * background.RetryPause)
 			if got := board.Statuses()[0].Failing; got.Count > 0 {
 				t.Errorf("%s: the failure %+v stays", name, got)
 			}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
@@ -140,7 +140,7 @@ type Options struct {
 	Now      func() time.Time // nil: time.Now
 	// AgreedTime returns the time of day. Nothing expires while isAgreed is false. nil: Now, always agreed.
 	AgreedTime func() (now time.Time, isAgreed bool)
-	Duties     *duty.Board // may be nil
+	Duties     *background.TaskStatuses // may be nil
 }
 
 // ConfirmFunc calls done once, with true if no other broker has led a partition after the epoch, up to

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/shard/shardtest"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -75,7 +75,7 @@ type broker struct {
 
 func newBroker(t *testing.T, log shard.Journal) broker { return newReportingBroker(t, log, nil) }
 
-func newReportingBroker(t *testing.T, log shard.Journal, board *duty.Board) broker {
+func newReportingBroker(t *testing.T, log shard.Journal, board *background.TaskStatuses) broker {
 	store, err := kv.OpenFS("store", vfs.NewMem())
 	if err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/kv"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -28,7 +28,7 @@ type Options struct {
 	Now        func() time.Time
 	// AgreedTime is that of [shard.Options].
 	AgreedTime func() (now time.Time, isAgreed bool)
-	Duties     *duty.Board // may be nil
+	Duties     *background.TaskStatuses // may be nil
 	// Config returns the present settings. It need not set MaxRecordBytes, which the coordinator
 	// computes from the maximum length of a batch.
 	Config func() txn.Config

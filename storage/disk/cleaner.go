@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/clean"
 	"github.com/kraftgo/kraftgo/storage/pace"
 	"github.com/kraftgo/kraftgo/wire"
@@ -101,7 +101,7 @@ func isClosed(c <-chan struct{}) bool {
 
 // run cleans logs, until the directory is closed or there are too many threads.
 func (c *cleaner) run() {
-	thread := c.d.startWorker(duty.Compaction)
+	thread := c.d.startWorker(background.Compaction)
 	defer thread.End()
 	for {
 		c.mu.Lock()
@@ -136,7 +136,7 @@ func (c *cleaner) hasTooManyThreads() bool {
 
 // cleanDue cleans logs until none is due. It uses mapBytes bytes of memory for the keys. All logs
 // are measured once for each round of cleanings, and not once for each cleaning.
-func (c *cleaner) cleanDue(mapBytes int64, thread *duty.Worker) {
+func (c *cleaner) cleanDue(mapBytes int64, thread *background.Worker) {
 	var keys *clean.OffsetMap
 	done := map[wire.TopicIDPartition]bool{}
 	for due := c.dueLogs(done, thread); len(due) > 0; due = c.dueLogs(done, thread) {
@@ -173,7 +173,7 @@ func (c *cleaner) cleanDue(mapBytes int64, thread *duty.Worker) {
 func (d *Disk) CleanNow() { d.cleaner.cleanDue(minMapBytes, nil) }
 
 // clean cleans a log.
-func (c *cleaner) clean(r *replica, keys *clean.OffsetMap, thread *duty.Worker) (storage.Cleaned, error) {
+func (c *cleaner) clean(r *replica, keys *clean.OffsetMap, thread *background.Worker) (storage.Cleaned, error) {
 	limit := c.limit(r)
 	if before := c.d.options.BeforeClean; before != nil {
 		allowed, err := before(r.Key())

@@ -3,12 +3,12 @@ package disk
 import (
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // pacer returns a function that is called after each portion of a cleaning. The function waits for
 // as long as the rate limit requires, or as [clientPauses] says if that is longer.
-func (c *cleaner) pacer(thread *duty.Worker) func(read, written int) error {
+func (c *cleaner) pacer(thread *background.Worker) func(read, written int) error {
 	pauses := clientPauses{appendedBytes: c.d.maintainer.appendedBytes.Load(), resumedAt: time.Now()}
 	return func(read, written int) error {
 		thread.Rest() // a low rate may make the pause very long

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -19,7 +19,7 @@ type dueLog struct {
 // dueLogs returns the logs that have to be cleaned and are not in `skip`, the dirtiest first. Those
 // whose dirty segments are past the stored recovery point get a checkpoint now, all together.
 // Otherwise they would wait for the next regular one.
-func (c *cleaner) dueLogs(skip map[wire.TopicIDPartition]bool, thread *duty.Worker) (due []dueLog) {
+func (c *cleaner) dueLogs(skip map[wire.TopicIDPartition]bool, thread *background.Worker) (due []dueLog) {
 	var unchecked []*replica
 	for _, r := range c.d.replicasByName() {
 		settings := r.log.Options().Compaction
@@ -75,7 +75,7 @@ const (
 // cleaningRetry says how long a log is not cleaned after a cleaning of it has failed, unless the
 // disk was full or damage is repaired. Meanwhile no replica of the partition removes tombstones.
 type cleaningRetry struct {
-	duty.Backoff
+	background.Backoff
 	reportedAt time.Time
 }
 

@@ -67,7 +67,7 @@ type Disk struct {
 	freer      *spaceFreer
 	scrubber   *scrubber
 	mender     *mender
-	duties     duties
+	duties     taskWorkers
 	aside      asideDirs
 
 	// manifestMu is locked while the manifest is changed. It is locked before mu.

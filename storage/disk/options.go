@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/platform"
 	"github.com/kraftgo/kraftgo/storage/room"
 	"github.com/kraftgo/kraftgo/storage/segment"
@@ -116,7 +116,7 @@ type Options struct {
 	// this package starts a goroutine then. Nil means that the directory has its own goroutines.
 	Schedule func(*storage.Log)
 
-	Duties *duty.Board // gets the results of the background work; may be nil
+	Duties *background.TaskStatuses // gets the results of the background work; may be nil
 }
 
 func (o Options) withDefaults() Options {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -141,7 +141,7 @@ func (s *scrubber) waitForTurn() bool {
 		return true
 	}
 	if len(s.unchecked) > 0 {
-		wait = min(wait, duty.RetryPause)
+		wait = min(wait, background.RetryPause)
 	}
 	// Records that are appended meanwhile make the next segment due earlier.
 	s.pause(min(wait, max(o.Interval/100, time.Millisecond)), changed)

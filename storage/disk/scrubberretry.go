@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -13,7 +13,7 @@ import (
 // again soon, since the next pass may be days away.
 type uncheckedRange struct {
 	from, to wire.Offset
-	backoff  duty.Backoff
+	backoff  background.Backoff
 }
 
 // noteResult takes the result of the check of a segment.

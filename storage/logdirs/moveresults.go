@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/room"
 )
 
@@ -17,12 +17,12 @@ const moveFailureLifetime = 30 * time.Minute
 // moveResults reports how moves end. The parts of the duty are their target directories, since the
 // balancer tries another replica each time. It needs no lock, as moves run one after the other.
 type moveResults struct {
-	worker   *duty.Worker
+	worker   *background.Worker
 	expiries map[string]*time.Timer // of the failures, by part
 }
 
-func newMoveResults(ctx context.Context, board *duty.Board) *moveResults {
-	return &moveResults{board.Start(ctx, duty.DiskMoves, ""), map[string]*time.Timer{}}
+func newMoveResults(ctx context.Context, board *background.TaskStatuses) *moveResults {
+	return &moveResults{board.Start(ctx, background.DiskMoves, ""), map[string]*time.Timer{}}
 }
 
 func (r *moveResults) note(m *move, err error) {

@@ -7,13 +7,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/disk"
 )
 
 func TestFailedMovesCountUntilOneSucceedsOrNoneIsWanted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		board := duty.NewBoard()
+		board := background.NewTaskStatuses()
 		go board.Run(t.Context())
 		b := newBroker(t)
 		b.options.First.Duties = board
@@ -38,7 +38,7 @@ func TestFailedMovesCountUntilOneSucceedsOrNoneIsWanted(t *testing.T) {
 		}
 		want := func(when, example string) {
 			all := board.Statuses()
-			if !slices.ContainsFunc(all, func(s duty.Status) bool { return s.Kind == duty.DiskMoves && s.Failing.Example == example }) {
+			if !slices.ContainsFunc(all, func(s background.Status) bool { return s.Kind == background.DiskMoves && s.Failing.Example == example }) {
 				t.Errorf("%s: the duties are %+v, want the failure %q", when, all, example)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/backlog"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -45,7 +45,7 @@ type Options struct {
 	Stopping context.Context
 	Now      func() time.Time // nil: time.Now
 
-	Duties *duty.Board // may be nil
+	Duties *background.TaskStatuses // may be nil
 }
 
 const (
@@ -70,7 +70,7 @@ const (
 // Monitor measures the lags of the groups that this broker coordinates. Any goroutine may use it.
 type Monitor struct {
 	opts      Options
-	worker    *duty.Worker
+	worker    *background.Worker
 	hasFailed atomic.Bool // a part of the present measurement
 
 	mu struct {
@@ -89,7 +89,7 @@ func New(o Options) *Monitor {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return &Monitor{opts: o, worker: o.Duties.Start(o.Stopping, duty.Lag, "")}
+	return &Monitor{opts: o, worker: o.Duties.Start(o.Stopping, background.Lag, "")}
 }
 
 // Lags returns the lags of the last measurement. If that was long enough ago, it measures again,

@@ -11,7 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // furtherMetrics has the metrics of each report that belong to no row of [problems.Table].
@@ -60,9 +60,9 @@ var furtherMetrics = map[*problems.Report][]problems.Metric{
 	},
 	problems.Duties.Report: {
 		problems.ByLabel("kraftgo_duty_last_success_age_seconds", "duty", "Time since any part of a background task (duty) last succeeded.",
-			func(s duty.Status) (string, float64) { return s.Name, ageSeconds(s.SuccessAgeMs) }),
+			func(s background.Status) (string, float64) { return s.Name, ageSeconds(s.SuccessAgeMs) }),
 		problems.ByLabel("kraftgo_duty_last_error_age_seconds", "duty", "Time since any part of a background task (duty) last failed.",
-			func(s duty.Status) (string, float64) { return s.Name, ageSeconds(s.ErrorAgeMs) }),
+			func(s background.Status) (string, float64) { return s.Name, ageSeconds(s.ErrorAgeMs) }),
 	},
 }
 

@@ -35,7 +35,7 @@ const (
 type controller struct {
 	*Service
 	term   wire.Term
-	duties duties
+	duties taskWorkers
 
 	bucket    *bucket.Bucket
 	claimed   bucket.Descriptor // zero: it was not read in this term

@@ -20,7 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -52,7 +52,7 @@ type Node struct {
 	Groups       *groups.Coordinator
 	Transactions *transactions.Coordinator
 
-	Duties *duty.Board // may be nil
+	Duties *background.TaskStatuses // may be nil
 }
 
 // Service is the backup on one broker.

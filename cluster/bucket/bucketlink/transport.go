@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -35,7 +35,7 @@ type Options struct {
 	LagMax       func() time.Duration // replica.lag.time.max.ms
 	MinBytes     int                  // of a response that is worth an upload
 	MemoryBytes  int64                // for all uploads together
-	Duty         *duty.Worker
+	Duty         *background.Worker
 	Log          *slog.Logger
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/tier"
 	"github.com/kraftgo/kraftgo/wire"
@@ -63,7 +63,7 @@ type Options struct {
 	// Relieve frees the deleted records of a log directory without the usual delays.
 	Relieve func(dir string)
 
-	Duties *duty.Board // may be nil
+	Duties *background.TaskStatuses // may be nil
 }
 
 // Service is the tiering of one broker.
@@ -74,7 +74,7 @@ type Service struct {
 
 	// These are for the goroutine of the passes, and do not change while its workers run.
 	image     *metadata.Image
-	worker    *duty.Worker
+	worker    *background.Worker
 	hasTopics bool // image has a tiered topic
 	searches  int  // for replicas, with that image
 	states    map[*replica.Partition]*tiered
@@ -94,7 +94,7 @@ func New(o Options) *Service {
 func (s *Service) Run(ctx context.Context) {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
-	s.worker = s.opts.Duties.Start(ctx, duty.Tiering, "")
+	s.worker = s.opts.Duties.Start(ctx, background.Tiering, "")
 	for wait, isWatching := time.Duration(0), false; backoff.Sleep(ctx, wait); {
 		s.worker.Expect(stepLimit)
 		s.reportReads()

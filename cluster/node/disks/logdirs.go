@@ -24,8 +24,8 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/storage/vfs"
@@ -108,7 +108,7 @@ type Options struct {
 	// AgreedTime is that of [storage.Config].
 	AgreedTime func() (now time.Time, isAgreed bool)
 
-	Duties *duty.Board // may be nil
+	Duties *background.TaskStatuses // may be nil
 }
 
 // Directories connects the log directories with the rest of the node: it makes their options,

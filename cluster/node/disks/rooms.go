@@ -10,7 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/storage/room"
@@ -84,9 +84,9 @@ func (r *Rooms) Fullness() (worst control.Fullness) {
 
 // Tend looks after the disk of one log directory until ctx ends. The function mayHold reports whether
 // the reserve may have files.
-func (r *Rooms) Tend(ctx context.Context, dir string, mayHold func() bool, log *slog.Logger, duties *duty.Board) {
+func (r *Rooms) Tend(ctx context.Context, dir string, mayHold func() bool, log *slog.Logger, duties *background.TaskStatuses) {
 	w, wasFull := r.at(dir), false
-	work := duties.Start(ctx, duty.Reserve, dir)
+	work := duties.Start(ctx, background.Reserve, dir)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {

@@ -18,7 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -50,7 +50,7 @@ type Parts interface {
 	Partitions() *replica.Manager
 	Placement() *placement.Placement
 	Transactions() *transactions.Coordinator
-	Duties() *duty.Board
+	Duties() *background.TaskStatuses
 
 	// HasAgreedOnTime reports whether the node has got a time from a majority. It may be called during the start.
 	HasAgreedOnTime() bool

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -20,7 +20,7 @@ const (
 // balance drives a [control.Balancer] until ctx ends.
 func (l *Supervisor) balance(ctx context.Context) {
 	defer l.balancerStatus.Store(nil)
-	worker := l.opts.Duties.Start(ctx, duty.Balancing, "")
+	worker := l.opts.Duties.Start(ctx, background.Balancing, "")
 	var b control.Balancer
 	forgotAt := l.opts.Now()
 	tick := time.NewTicker(balanceInterval)

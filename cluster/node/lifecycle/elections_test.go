@@ -11,7 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -39,15 +39,15 @@ func TestAFailedElectionOfPreferredLeadersIsReportedAndRepeatedSoon(t *testing.T
 		t.Fatal(err)
 	}
 	defer q.Close()
-	board := duty.NewBoard()
-	board.SetLimits(duty.Limits{Attempts: 2})
+	board := background.NewTaskStatuses()
+	board.SetLimits(background.Limits{Attempts: 2})
 	l := NewSupervisor(SupervisorOptions{Quorum: q, Controller: NewController(q, nil), Log: slog.New(slog.DiscardHandler)})
-	h := repairState{balancedIndex: q.Image().Index() + 1, elections: board.Start(t.Context(), duty.Elections, "")}
+	h := repairState{balancedIndex: q.Image().Index() + 1, elections: board.Start(t.Context(), background.Elections, "")}
 	begin := time.Now()
 	for _, c := range []struct {
 		at      time.Duration
 		failing int
-	}{{0, 0}, {repairInterval, 0}, {duty.RetryPause, 1}} {
+	}{{0, 0}, {repairInterval, 0}, {background.RetryPause, 1}} {
 		l.balanceLeaders(t.Context(), &h, begin.Add(c.at))
 		if s := board.Statuses()[0]; s.Failing.Count != c.failing {
 			t.Errorf("after %s the status is %+v, want %d failing", c.at, s, c.failing)

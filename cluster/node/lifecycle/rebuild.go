@@ -7,7 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -33,7 +33,7 @@ type rebuildState struct {
 // still lack, until ctx ends.
 func (l *Supervisor) rebuild(ctx context.Context) {
 	var h rebuildState
-	worker := l.opts.Duties.Start(ctx, duty.Rebuilding, "")
+	worker := l.opts.Duties.Start(ctx, background.Rebuilding, "")
 	tick := time.NewTicker(replaceInterval)
 	defer tick.Stop()
 	for {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -41,14 +41,14 @@ type repairState struct {
 	silentBrokers silentBrokers
 	balancedIndex wire.Index // index at which no leadership had to move to a preferred leader
 	lastBalance   time.Time
-	balanceFailed bool         // the attempt at lastBalance has failed
-	elections     *duty.Worker // gets the results of these attempts
+	balanceFailed bool               // the attempt at lastBalance has failed
+	elections     *background.Worker // gets the results of these attempts
 }
 
 // repairPartitions finds leaders for partitions that lost theirs, and moves leadership back to
 // preferred leaders. It does so until ctx ends.
 func (l *Supervisor) repairPartitions(ctx context.Context) {
-	h := repairState{lastBalance: l.opts.Now(), elections: l.opts.Duties.Start(ctx, duty.Elections, "")}
+	h := repairState{lastBalance: l.opts.Now(), elections: l.opts.Duties.Start(ctx, background.Elections, "")}
 	tick := time.NewTicker(repairInterval)
 	defer tick.Stop()
 	for {
@@ -208,7 +208,7 @@ func (l *Supervisor) balanceLeaders(ctx context.Context, h *repairState, now tim
 	s := &l.settings.In(l.opts.Settings, m).Controller
 	pause := s.ImbalanceCheckInterval
 	if h.balanceFailed {
-		pause = min(pause, duty.RetryPause)
+		pause = min(pause, background.RetryPause)
 	}
 	if now.Sub(h.lastBalance) < pause {
 		return

@@ -14,8 +14,8 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -49,7 +49,7 @@ type SupervisorOptions struct {
 	Absences *Absences // noted by this node since it started
 	Settings control.Settings
 	Log      *slog.Logger
-	Duties   *duty.Board // may be nil
+	Duties   *background.TaskStatuses // may be nil
 	Now      func() time.Time
 	// AgreedTime returns the time by which delegation tokens are removed.
 	AgreedTime func() (now time.Time, isAgreed bool)

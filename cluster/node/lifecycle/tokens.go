@@ -7,8 +7,8 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 // removeExpiredTokens removes delegation tokens that have expired: when the controller's term
@@ -18,7 +18,7 @@ import (
 func (l *Supervisor) removeExpiredTokens(ctx context.Context) {
 	tick := time.NewTicker(config.Milliseconds(l.opts.Settings.StaticInt("delegation.token.expiry.check.interval.ms")))
 	defer tick.Stop()
-	worker := l.opts.Duties.Start(ctx, duty.TokenExpiry, "")
+	worker := l.opts.Duties.Start(ctx, background.TokenExpiry, "")
 	for {
 		l.awaitAgreedTime(ctx)
 		worker.Expect(0)
@@ -30,7 +30,7 @@ func (l *Supervisor) removeExpiredTokens(ctx context.Context) {
 		worker.Rest()
 		next := tick.C
 		if err != nil {
-			next = time.After(duty.RetryPause)
+			next = time.After(background.RetryPause)
 		}
 		select {
 		case <-ctx.Done():

@@ -6,14 +6,14 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // watchTransfers bounds the leader transfers, until ctx ends. One that succeeds needs nothing from it.
 func (l *Supervisor) watchTransfers(ctx context.Context) {
-	worker := l.opts.Duties.Start(ctx, duty.Transfers, "")
+	worker := l.opts.Duties.Start(ctx, background.Transfers, "")
 	var watch control.TransferWatch
 	for backoff.Sleep(ctx, repairInterval) {
 		m := l.opts.Quorum.Image()
@@ -44,7 +44,7 @@ func partitionName(t *metadata.Topic, i wire.Partition) string {
 }
 
 // reportTimeouts logs the transfers that were pending in m, and that the records have ended.
-func (l *Supervisor) reportTimeouts(worker *duty.Worker, m *metadata.Image, records []metadata.Record) {
+func (l *Supervisor) reportTimeouts(worker *background.Worker, m *metadata.Image, records []metadata.Record) {
 	var forced, postponed []string
 	for _, r := range records {
 		c := r.(*metadata.PartitionChange)

@@ -9,8 +9,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/node/settings"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -59,7 +59,7 @@ func directoriesOf(set *logdirs.Set, m *metadata.Image, self wire.BrokerID) (dir
 func (p *Placement) EvenOutDirectories(ctx context.Context) {
 	var b control.DirectoryBalancer
 	var live settings.Live
-	worker := p.opts.Duties.Start(ctx, duty.Balancing, "between log directories")
+	worker := p.opts.Duties.Start(ctx, background.Balancing, "between log directories")
 	for wait := time.Second; ; {
 		worker.Expect(wait)
 		if !backoff.Sleep(ctx, wait) {
@@ -79,7 +79,7 @@ func (p *Placement) EvenOutDirectories(ctx context.Context) {
 }
 
 // moveBetweenDirectories reports whether it has begun a move.
-func (p *Placement) moveBetweenDirectories(b *control.DirectoryBalancer, m *metadata.Image, s control.BalancerSettings, worker *duty.Worker) bool {
+func (p *Placement) moveBetweenDirectories(b *control.DirectoryBalancer, m *metadata.Image, s control.BalancerSettings, worker *background.Worker) bool {
 	set := p.opts.Disk
 	states := set.Directories()
 	var replicas []control.PartitionInPlan

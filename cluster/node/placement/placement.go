@@ -14,7 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
@@ -50,7 +50,7 @@ type Options struct {
 	Fail func(error)
 	Log  *slog.Logger
 
-	Duties *duty.Board // may be nil
+	Duties *background.TaskStatuses // may be nil
 }
 
 // Placement keeps the partitions of this broker in line with the metadata.
@@ -68,12 +68,12 @@ type Placement struct {
 	// placing is the newest image by which replicas are added. The log directories read it without mu.
 	placing atomic.Pointer[metadata.Image]
 
-	opening *duty.Worker // gets the results of openRemaining
+	opening *background.Worker // gets the results of openRemaining
 }
 
 // New returns a Placement that ignores images until Begin.
 func New(o Options) *Placement {
-	return &Placement{opening: o.Duties.Start(context.Background(), duty.Opening, ""), opts: o}
+	return &Placement{opening: o.Duties.Start(context.Background(), background.Opening, ""), opts: o}
 }
 
 // Elections returns how many partition leaders were elected in the whole cluster since Begin, and

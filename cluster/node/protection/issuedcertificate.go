@@ -10,8 +10,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/node/sockets"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -101,7 +101,7 @@ func (s *Security) RenewCertificate() {
 	if !s.usesIssuedCertificate() {
 		return
 	}
-	worker := s.opts.Duties.Start(s.opts.Context, duty.Certificate, "")
+	worker := s.opts.Duties.Start(s.opts.Context, background.Certificate, "")
 	for pause := certificateCheckInterval; ; {
 		worker.Expect(pause)
 		if !backoff.Sleep(s.opts.Context, pause) {

@@ -23,7 +23,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // This file has the protection of the listeners for clients: encryption and authentication.
@@ -118,7 +118,7 @@ func (s *Security) readProtection(e sockets.Endpoint, all map[string]string) (p 
 
 // reloadKeys starts the goroutine that uses the changed key files of a listener.
 func (s *Security) reloadKeys(listener string, keys *tlskeys.ListenerKeys) {
-	worker := s.opts.Duties.Start(s.opts.Context, duty.TLSKeys, "listener "+listener)
+	worker := s.opts.Duties.Start(s.opts.Context, background.TLSKeys, "listener "+listener)
 	s.opts.Background.Go(func() { keys.Watch(s.opts.Context, worker) })
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 func TestARenewalFailsUntilTheCertificateCanBeWritten(t *testing.T) {
@@ -19,7 +19,7 @@ func TestARenewalFailsUntilTheCertificateCanBeWritten(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		board := duty.NewBoard()
+		board := background.NewTaskStatuses()
 		go board.Run(t.Context())
 		dir := filepath.Join(t.TempDir(), "missing")
 		s := &Security{authority: authority, Hosts: []string{"localhost"}, issuedAt: time.Now().Add(-certificateRenewal), opts: Options{
@@ -28,7 +28,7 @@ func TestARenewalFailsUntilTheCertificateCanBeWritten(t *testing.T) {
 		}}
 		go s.RenewCertificate()
 		time.Sleep(2 * time.Minute)
-		if got := board.Statuses()[0]; got.Kind != duty.Certificate || got.Failing.Count != 1 {
+		if got := board.Statuses()[0]; got.Kind != background.Certificate || got.Failing.Count != 1 {
 			t.Errorf("without the directory the status is %+v, want a failure", got)
 		}
 		if err := os.Mkdir(dir, 0o700); err != nil {

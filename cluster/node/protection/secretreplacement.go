@@ -20,7 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/feed"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // The secret of a cluster can be replaced by a new one while the cluster runs. To do this, the
@@ -54,7 +54,7 @@ type SecretReplacer struct {
 	// RequiresEncryption reports whether all nodes of the cluster can encrypt.
 	RequiresEncryption func() bool
 
-	Duties *duty.Board // may be nil
+	Duties *background.TaskStatuses // may be nil
 }
 
 // ReplaceSecrets notices when the operator gives the cluster a new secret, and takes this node's
@@ -64,7 +64,7 @@ func (r *SecretReplacer) ReplaceSecrets() {
 	defer tick.Stop()
 	var lastFault string // what readNewSecret has last returned; "": no error
 	var waitLogged time.Time
-	worker := r.Duties.Start(r.Context, duty.Secret, "")
+	worker := r.Duties.Start(r.Context, background.Secret, "")
 	for {
 		worker.Expect(secretInterval)
 		if r.RequiresEncryption() {
@@ -95,7 +95,7 @@ func (r *SecretReplacer) ReplaceSecrets() {
 
 // reportReading reports the result of readNewSecret. An operator may remove the file after the
 // start on purpose, and there is nothing to reload then.
-func (r *SecretReplacer) reportReading(worker *duty.Worker, err error) {
+func (r *SecretReplacer) reportReading(worker *background.Worker, err error) {
 	if err != nil {
 		if _, statErr := os.Stat(cmp.Or(r.File, filepath.Join(r.Data, datadir.SecretName))); errors.Is(statErr, os.ErrNotExist) {
 			worker.Forget("")

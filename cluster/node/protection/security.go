@@ -12,7 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/serve/api"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // Options has what the protection needs of its node.
@@ -35,7 +35,7 @@ type Options struct {
 	// Serving returns the handlers and the listeners for clients; nil until all listeners are open.
 	Serving func() (*api.Broker, []*listen.Listener)
 
-	Duties *duty.Board // may be nil
+	Duties *background.TaskStatuses // may be nil
 }
 
 // Security has the keys, certificates and logins with which a node protects its listeners.

@@ -9,7 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // The reports, in the order in which the health check assesses them. Clock follows Room, whose advice
@@ -24,7 +24,7 @@ var (
 	Memory       = newReport[[]bounds.Status](bounds.StatusSetting, "memory")
 	Connections  = newReport[measure.Connections](measure.ConnectionsSetting, "connections")
 	LogOutput    = newReport[measure.LogOutput](measure.LogOutputSetting, "log output")
-	Duties       = newReport[[]duty.Status](duty.StatusSetting, "background duties")
+	Duties       = newReport[[]background.Status](background.StatusSetting, "background duties")
 )
 
 // The sections of the page troubleshooting.
@@ -131,7 +131,7 @@ var Table = []Row{
 	{Name: "log-output-failing", Report: LogOutput.Report, Section: nodes, Meaning: AsAbove, NoAlert: "a notice about the last log line only"},
 	{Name: "duty-failing", Report: Duties.Report, Section: nodes, Meaning: "A [background task](#background-duties) fails or is stuck.",
 		Threshold: above(0), Metric: ByLabel("kraftgo_duty_failing", "duty", "Parts of a background task (duty), such as partitions, that keep failing.",
-			func(s duty.Status) (string, float64) { return s.Name, float64(s.Failing.Count) }),
+			func(s background.Status) (string, float64) { return s.Name, float64(s.Failing.Count) }),
 		Alert: Alert{"KraftgoDutyFailing", `METRIC{JOB} THRESHOLD` +
 			unlessAlerted("compaction", `kafka_log_logcleanermanager_uncleanable_partitions_count{JOB}`) +
 			unlessAlerted("points|samples|sweeps|tiering", `kraftgo_backup_failing{JOB}`) +
@@ -142,7 +142,7 @@ var Table = []Row{
 			"'kraftgo cluster health' has the last error, and the next step."}},
 	{Name: "duty-overdue", Report: Duties.Report, Section: nodes, Meaning: AsAbove,
 		Threshold: above(0), Metric: ByLabel("kraftgo_duty_overdue", "duty", "Workers of a background task (duty) that have work and make no progress.",
-			func(s duty.Status) (string, float64) { return s.Name, float64(s.Overdue.Count) }),
+			func(s background.Status) (string, float64) { return s.Name, float64(s.Overdue.Count) }),
 		Alert: Alert{"KraftgoDutyOverdue", `METRIC{JOB} THRESHOLD`, "5m", "warning",
 			"the background duty {{ $labels.duty }} makes no progress on {{ $labels.instance }}",
 			"'kraftgo cluster health' says where it hangs."}},

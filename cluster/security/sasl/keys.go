@@ -24,8 +24,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
 )
 
 const (
@@ -52,7 +52,7 @@ type keySet struct {
 	address string // for errors, without the password
 	fetch   func(context.Context) ([]byte, error)
 	warn    func(error)
-	worker  *duty.Worker
+	worker  *background.Worker
 
 	refreshInterval time.Duration // from a successful fetch to the next fetch
 	retryBackoff    time.Duration // from the first failed fetch to the next fetch
@@ -68,7 +68,7 @@ type keySet struct {
 // again. If the address is that of a file, and this file cannot be used, openKeySet returns an
 // error. An issuer that cannot be reached is no error, since the broker must be able to start
 // without it. The goroutine then tries again.
-func openKeySet(settings Settings, options map[string]string, warn func(error), duties *duty.Board) (*keySet, error) {
+func openKeySet(settings Settings, options map[string]string, warn func(error), duties *background.TaskStatuses) (*keySet, error) {
 	const prefix = "sasl.oauthbearer.jwks.endpoint."
 	k := &keySet{warn: warn, missing: make(chan struct{}, 1), done: make(chan struct{})}
 	for _, s := range []struct {
@@ -112,7 +112,7 @@ func openKeySet(settings Settings, options map[string]string, warn func(error), 
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	k.stop = stop
-	k.worker = duties.Start(ctx, duty.IssuerKeys, "")
+	k.worker = duties.Start(ctx, background.IssuerKeys, "")
 	if err := k.load(ctx); err != nil && address.Scheme == "file" {
 		stop()
 		return nil, fmt.Errorf("%surl: %w", prefix, err)

@@ -31,7 +31,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // jwk returns a public key as an issuer publishes it.
@@ -173,8 +173,8 @@ func TestKeysComeFromOneAddress(t *testing.T) {
 		{"/large", trust, "larger than"},
 	} {
 		var warnings []string
-		board := duty.NewBoard()
-		board.SetLimits(duty.Limits{})
+		board := background.NewTaskStatuses()
+		board.SetLimits(background.Limits{})
 		keys, err := openKeySet(func(name string) string {
 			return map[string]string{
 				"sasl.oauthbearer.jwks.endpoint.url":                  strings.Replace(issuer.URL, "//", "//user:secret@", 1) + c.path,

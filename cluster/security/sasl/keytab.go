@@ -11,7 +11,7 @@ import (
 
 	"github.com/jcmturner/gokrb5/v8/keytab"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // keytabInterval is the shortest time between two reads of a keytab.
@@ -23,7 +23,7 @@ type keytabFile struct {
 	name    string
 	service kerberosName // the broker, which must have a key in the file
 	warn    func(error)
-	worker  *duty.Worker // gets the results of the reads; may be nil
+	worker  *background.Worker // gets the results of the reads; may be nil
 
 	mu          sync.Mutex // guards the fields below, and is held while the file is read
 	readAt      time.Time
@@ -44,12 +44,12 @@ func openKeytab(name string, service kerberosName, warn func(error)) (*keytabFil
 
 // reportTo reports the reads to a board, which may be nil, until stop is called. The file is then
 // also read without clients: otherwise a failure would neither show nor end until the next login.
-func (f *keytabFile) reportTo(board *duty.Board) (stop func()) {
+func (f *keytabFile) reportTo(board *background.TaskStatuses) (stop func()) {
 	if board == nil {
 		return func() {}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	f.worker = board.Start(ctx, duty.Keytab, "")
+	f.worker = board.Start(ctx, background.Keytab, "")
 	go func() {
 		for {
 			f.worker.Expect(keytabInterval)

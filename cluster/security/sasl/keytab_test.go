@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 func TestADamagedKeytabIsAFailingDutyWithoutAnyLogin(t *testing.T) {
@@ -17,7 +17,7 @@ func TestADamagedKeytabIsAFailingDutyWithoutAnyLogin(t *testing.T) {
 		"sasl.jaas.config": fmt.Sprintf(`com.sun.security.auth.module.Krb5LoginModule required keyTab="%s" principal="kafka/broker.example.com@EXAMPLE.COM";`, name),
 	}
 	synctest.Test(t, func(t *testing.T) {
-		board := duty.NewBoard()
+		board := background.NewTaskStatuses()
 		go board.Run(t.Context())
 		m := must(New(GSSAPI, func(name string) string { return settings[name] }, Sources{Duties: board}))
 		defer m.Close()
@@ -29,7 +29,7 @@ func TestADamagedKeytabIsAFailingDutyWithoutAnyLogin(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(100 * time.Second)
-			if s := board.Statuses()[0]; s.Kind != duty.Keytab || s.Failing.Count != c.failing {
+			if s := board.Statuses()[0]; s.Kind != background.Keytab || s.Failing.Count != c.failing {
 				t.Errorf("the status is %+v, want %d failing", s, c.failing)
 			}
 		}

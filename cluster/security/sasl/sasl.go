@@ -48,7 +48,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // The names of the mechanisms, as clients send them.
@@ -131,7 +131,7 @@ type Sources struct {
 	// issuer or a changed keytab could not be read. Nil: these errors are ignored.
 	Warn func(error)
 	// Duties gets the results of the reloads of an issuer's keys and of a keytab. It may be nil.
-	Duties *duty.Board
+	Duties *background.TaskStatuses
 }
 
 // Token is a delegation token. Clients authenticate with its id as the user and its HMAC as the

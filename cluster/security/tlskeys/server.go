@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // checkInterval is how often a [ListenerKeys] looks for changed files.
@@ -69,7 +69,7 @@ func (s *ListenerKeys) Principal(c *x509.Certificate) (string, error) {
 
 // Watch checks the files every few seconds, and uses them when they have changed. It returns when
 // ctx ends. worker gets the results, and may be nil.
-func (s *ListenerKeys) Watch(ctx context.Context, worker *duty.Worker) {
+func (s *ListenerKeys) Watch(ctx context.Context, worker *background.Worker) {
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	for {

@@ -7,7 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/bounds"
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // describeReport returns a value of [Broker.Reports] as JSON, as far as the caller may see it.
@@ -32,7 +32,7 @@ func hideNames(report any) {
 		for i := range report {
 			report[i].Top = nil
 		}
-	case []duty.Status:
+	case []background.Status:
 		for i := range report {
 			report[i].Failing.Example = ""
 			report[i].Overdue.Example = ""

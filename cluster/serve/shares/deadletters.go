@@ -11,8 +11,8 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/share"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -39,13 +39,13 @@ type letterWriter struct {
 	omission omission
 	failures int
 	pause    time.Duration // after the last failure
-	worker   *duty.Worker
+	worker   *background.Worker
 	took     time.Duration // to build letters, since the last pause or success
 }
 
 // writeLetters writes dead letters until no record of the queue is dead, or the queue is dropped.
 func (q *queue) writeLetters() {
-	w := letterWriter{queue: q, maxBytes: maxLetterBytes, worker: q.s.opts.Duties.Start(q.s.ctx, duty.DeadLetters, "")}
+	w := letterWriter{queue: q, maxBytes: maxLetterBytes, worker: q.s.opts.Duties.Start(q.s.ctx, background.DeadLetters, "")}
 	defer w.worker.End()
 	for goesOn := true; goesOn; {
 		w.worker.Expect(0)

@@ -13,7 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/replication/share"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -51,7 +51,7 @@ type Options struct {
 	// AgreedTime returns the time for stamps that other brokers may read.
 	AgreedTime func() (now time.Time, isAgreed bool)
 
-	Duties *duty.Board // may be nil
+	Duties *background.TaskStatuses // may be nil
 }
 
 // Service has the sessions and queues of one broker. Any goroutine may call its methods.

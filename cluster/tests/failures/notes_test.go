@@ -18,7 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -143,7 +143,7 @@ func TestMirrorPausesAndItsTopicStaysReadOnly(t *testing.T) {
 
 			s.repair(n, former)
 			if n.key == "definition" {
-				s.parts().Duties().SetLimits(duty.Limits{Overdue: time.Hour})
+				s.parts().Duties().SetLimits(background.Limits{Overdue: time.Hour})
 				health := func() (any, error) { return s.Health(s.ctx) }
 				s.awaitText("mirror m: its definition was removed", health)
 				s.check(create())

@@ -15,7 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"
 )
@@ -58,14 +58,14 @@ func TestABucketThatRefusesSomethingIsAProblem(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	for _, c := range []struct {
-		duty              duty.Kind
+		duty              background.Kind
 		refused, windowMs string
 		want              operate.ProblemKind
 		attempts          int
 	}{
-		{duty.Sweeps, "delete ", "1000", operate.BackupNotSwept, 2},
-		{duty.Samples, "get metadata/", "3600000", operate.BackupFailing, 2},
-		{duty.Points, "put ", "3600000", operate.BackupFailing, 2},
+		{background.Sweeps, "delete ", "1000", operate.BackupNotSwept, 2},
+		{background.Samples, "get metadata/", "3600000", operate.BackupFailing, 2},
+		{background.Points, "put ", "3600000", operate.BackupFailing, 2},
 	} {
 		t.Run(c.duty.Name, func(t *testing.T) {
 			t.Parallel()
@@ -84,14 +84,14 @@ func TestABucketThatRefusesSomethingIsAProblem(t *testing.T) {
 				config.BucketURL: t.TempDir(), config.BucketKeyFile: key, config.BucketInterval: "100", config.BucketWindow: c.windowMs,
 			})
 			s.awaitSuccess(c.duty)
-			s.board.SetLimits(duty.Limits{Attempts: c.attempts, Overdue: time.Hour})
+			s.board.SetLimits(background.Limits{Attempts: c.attempts, Overdue: time.Hour})
 			refused.Store(c.refused)
 			s.awaitFailing(c.duty)
 			s.awaitProblem(c.want, "access denied")
 			refused.Store("")
 			s.awaitWell()
 			s.fill("t", "remote.storage.enable", "true")
-			s.awaitSuccess(duty.Tiering)
+			s.awaitSuccess(background.Tiering)
 		})
 	}
 }

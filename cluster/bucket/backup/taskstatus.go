@@ -6,19 +6,19 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
-// duties has the workers of one term of the controller.
-type duties struct{ points, samples, sweeps *duty.Worker }
+// taskWorkers has the workers of one term of the controller.
+type taskWorkers struct{ points, samples, sweeps *background.Worker }
 
 // startDuties returns no workers on a node without a bucket, which only keeps the backup's notes.
-func (s *Service) startDuties(ctx context.Context) duties {
+func (s *Service) startDuties(ctx context.Context) taskWorkers {
 	if !s.hasBucket() {
-		return duties{}
+		return taskWorkers{}
 	}
-	return duties{s.Duties.Start(ctx, duty.Points, ""), s.Duties.Start(ctx, duty.Samples, ""), s.Duties.Start(ctx, duty.Sweeps, "")}
+	return taskWorkers{s.Duties.Start(ctx, background.Points, ""), s.Duties.Start(ctx, background.Samples, ""), s.Duties.Start(ctx, background.Sweeps, "")}
 }
 
 // endDuties is called at the end of the term. c may be nil.
@@ -34,7 +34,7 @@ func (c *controller) endDuties() {
 // later point. That point proves that the bucket is still this cluster's.
 type outcome struct {
 	err             error
-	backoff         duty.Backoff
+	backoff         background.Backoff
 	failures        int       // in a row
 	firstAt, lastAt time.Time // of these
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 func TestDutiesWithoutWorkHaveEvidence(t *testing.T) {
@@ -25,7 +25,7 @@ func TestDutiesWithoutWorkHaveEvidence(t *testing.T) {
 	s := newDutySite(t, hooks.Hooks{}, map[string]string{"offsets.retention.check.interval.ms": "100", "offsets.topic.num.partitions": "1", "leader.imbalance.check.interval.seconds": "1"})
 	_, err := s.admin.FetchOffsets(s.Context(), "g") // starts a coordinator
 	s.check(err)
-	for _, kind := range []duty.Kind{duty.Balancing, duty.Rebuilding, duty.TokenExpiry, duty.OffsetExpiry, duty.Elections} {
+	for _, kind := range []background.Kind{background.Balancing, background.Rebuilding, background.TokenExpiry, background.OffsetExpiry, background.Elections} {
 		s.awaitSuccess(kind)
 	}
 	s.awaitWell()
@@ -38,7 +38,7 @@ type hangingConn struct {
 }
 
 func (c *hangingConn) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte(duty.StatusSetting)) {
+	if bytes.Contains(b, []byte(background.StatusSetting)) {
 		c.hangs.Store(true)
 	}
 	if c.hangs.Load() {

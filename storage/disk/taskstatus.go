@@ -3,29 +3,29 @@ package disk
 import (
 	"context"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
-// duties has the workers through which a directory reports its background work.
-type duties struct {
+// taskWorkers has the workers through which a directory reports its background work.
+type taskWorkers struct {
 	// ctx ends when the directory is closed or has failed. Its failure is reported by itself.
 	ctx context.Context
 	end context.CancelFunc
 
-	retention, checkpoints, scrubbing *duty.Worker
+	retention, checkpoints, scrubbing *background.Worker
 	// compaction has the results of all threads. Each reports its progress through its own worker.
-	compaction *duty.Worker
+	compaction *background.Worker
 }
 
 func (d *Disk) startDuties() {
 	d.duties.ctx, d.duties.end = context.WithCancel(context.Background())
-	d.duties.retention = d.startWorker(duty.Retention)
-	d.duties.checkpoints = d.startWorker(duty.Checkpoints)
-	d.duties.scrubbing = d.startWorker(duty.Scrubbing)
-	d.duties.compaction = d.startWorker(duty.Compaction)
+	d.duties.retention = d.startWorker(background.Retention)
+	d.duties.checkpoints = d.startWorker(background.Checkpoints)
+	d.duties.scrubbing = d.startWorker(background.Scrubbing)
+	d.duties.compaction = d.startWorker(background.Compaction)
 }
 
-func (d *Disk) startWorker(kind duty.Kind) *duty.Worker {
+func (d *Disk) startWorker(kind background.Kind) *background.Worker {
 	return d.options.Duties.Start(d.duties.ctx, kind, d.options.Dir)
 }
 

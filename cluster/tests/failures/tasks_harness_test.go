@@ -17,21 +17,21 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
-// dutySite is a node with its clients. The first failure of a duty counts there.
-type dutySite struct {
+// taskSite is a node with its clients. The first failure of a duty counts there.
+type taskSite struct {
 	*testing.T
 	*operate.Client
 	node  *cluster.Node
-	board *duty.Board
+	board *background.TaskStatuses
 	kafka *kgo.Client
 	admin *kadm.Client
 }
 
-func newDutySite(t *testing.T, h hooks.Hooks, settings map[string]string) *dutySite {
-	s := &dutySite{T: t}
+func newDutySite(t *testing.T, h hooks.Hooks, settings map[string]string) *taskSite {
+	s := &taskSite{T: t}
 	c := cluster.Config{Data: t.TempDir(), Found: true, Settings: nodetest.LoopbackSettings()}
 	maps.Copy(c.Settings, settings)
 	var err error
@@ -39,14 +39,14 @@ func newDutySite(t *testing.T, h hooks.Hooks, settings map[string]string) *dutyS
 	s.check(err)
 	t.Cleanup(func() { nodetest.StopNode(t, s.node) })
 	s.board = hooks.PartsOf(s.node).Duties()
-	s.board.SetLimits(duty.Limits{Overdue: time.Hour})
+	s.board.SetLimits(background.Limits{Overdue: time.Hour})
 	s.kafka = nodetest.ManualClient(t, []string{s.node.Address().Client}, kgo.MetadataMinAge(20*time.Millisecond))
 	s.Client = operate.NewClient(s.kafka)
 	s.admin = kadm.NewClient(s.kafka)
 	return s
 }
 
-func (s *dutySite) check(err error) {
+func (s *taskSite) check(err error) {
 	s.Helper()
 	if err != nil {
 		s.Fatal(err)
@@ -54,7 +54,7 @@ func (s *dutySite) check(err error) {
 }
 
 // fill creates a topic with a record. pairs are names and values of settings.
-func (s *dutySite) fill(topic string, pairs ...string) {
+func (s *taskSite) fill(topic string, pairs ...string) {
 	s.Helper()
 	settings := map[string]*string{}
 	for pair := range slices.Chunk(pairs, 2) {
@@ -65,13 +65,13 @@ func (s *dutySite) fill(topic string, pairs ...string) {
 	s.produce(topic, time.Now())
 }
 
-func (s *dutySite) produce(topic string, at time.Time) {
+func (s *taskSite) produce(topic string, at time.Time) {
 	s.Helper()
 	s.check(s.kafka.ProduceSync(s.Context(), &kgo.Record{Topic: topic, Timestamp: at, Key: []byte("k"), Value: []byte("v")}).FirstErr())
 }
 
 // awaitProblem waits until the health has exactly one problem, with a kind and all of some texts.
-func (s *dutySite) awaitProblem(kind operate.ProblemKind, texts ...string) (found operate.Problem) {
+func (s *taskSite) awaitProblem(kind operate.ProblemKind, texts ...string) (found operate.Problem) {
 	s.Helper()
 	nodetest.AwaitNoProblem(s.T, fmt.Sprint("the only problem is ", kind, texts), func() string {
 		h, err := s.Health(s.Context())
@@ -85,7 +85,7 @@ func (s *dutySite) awaitProblem(kind operate.ProblemKind, texts ...string) (foun
 	return found
 }
 
-func (s *dutySite) awaitWell() {
+func (s *taskSite) awaitWell() {
 	s.Helper()
 	nodetest.AwaitNoProblem(s.T, "the cluster is well", func() string {
 		h, err := s.Health(s.Context())
@@ -97,7 +97,7 @@ func (s *dutySite) awaitWell() {
 }
 
 // awaitPage waits until a page of the admin listener has the status 200 and a text.
-func (s *dutySite) awaitPage(path, text string) {
+func (s *taskSite) awaitPage(path, text string) {
 	s.Helper()
 	nodetest.AwaitNoProblem(s.T, path+" has "+text, func() string {
 		response, err := http.Get("http://" + s.node.Address().Admin + path)
@@ -111,12 +111,12 @@ func (s *dutySite) awaitPage(path, text string) {
 	})
 }
 
-func (s *dutySite) awaitSuccess(kind duty.Kind) {
+func (s *taskSite) awaitSuccess(kind background.Kind) {
 	s.Helper()
 	s.awaitPage("/metrics", fmt.Sprintf("kraftgo_duty_last_success_age_seconds{duty=%q}", kind.Name))
 }
 
-func (s *dutySite) awaitFailing(kind duty.Kind) {
+func (s *taskSite) awaitFailing(kind background.Kind) {
 	s.Helper()
 	s.awaitPage("/metrics", fmt.Sprintf("kraftgo_duty_failing{duty=%q} 1", kind.Name))
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 // reportInterval is the time between two reports to the board of duties.
@@ -18,7 +18,7 @@ var errFailing = errors.New("it does not follow its source in everything")
 // reportDuty reports the state of each mirror on this broker, until the service ends. Stewards and
 // pullers report their progress themselves.
 func (s *Service) reportDuty() {
-	worker := s.opts.Duties.Start(s.ctx, duty.Mirrors, "")
+	worker := s.opts.Duties.Start(s.ctx, background.Mirrors, "")
 	for sleep(s.ctx, reportInterval, nil) {
 		worker.Expect(reportInterval)
 		parts := map[string]bool{}

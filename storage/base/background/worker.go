@@ -1,4 +1,4 @@
-package duty
+package background
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 
 // Worker is one loop that does a duty. Goroutines that can hang apart need one each.
 type Worker struct {
-	board   *Board
+	board   *TaskStatuses
 	ctx     context.Context
 	place   string
 	history *history

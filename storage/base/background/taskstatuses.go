@@ -1,4 +1,4 @@
-package duty
+package background
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 // tickInterval is how often a board notes that the process runs.
 const tickInterval = 10 * time.Second
 
-// Board has the duties of one node.
-type Board struct {
+// TaskStatuses has the duties of one node.
+type TaskStatuses struct {
 	mu        sync.Mutex // also guards the evidence of all workers
 	limits    Limits
 	tickedAt  time.Time
@@ -25,20 +25,20 @@ type history struct{ succeededAt, failedAt time.Duration }
 
 const never time.Duration = -1
 
-// NewBoard returns an empty board. The caller calls [Board.Run].
-func NewBoard() *Board {
-	return &Board{limits: defaultLimits, tickedAt: time.Now(), workers: map[*Worker]bool{}, histories: map[Kind]*history{}}
+// NewTaskStatuses returns an empty board. The caller calls [TaskStatuses.Run].
+func NewTaskStatuses() *TaskStatuses {
+	return &TaskStatuses{limits: defaultLimits, tickedAt: time.Now(), workers: map[*Worker]bool{}, histories: map[Kind]*history{}}
 }
 
 // SetLimits lets a test see a verdict without waiting for minutes.
-func (b *Board) SetLimits(l Limits) {
+func (b *TaskStatuses) SetLimits(l Limits) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.limits = l
 }
 
 // Run advances the board's clock until ctx ends.
-func (b *Board) Run(ctx context.Context) {
+func (b *TaskStatuses) Run(ctx context.Context) {
 	tick := time.NewTicker(tickInterval)
 	defer tick.Stop()
 	for {
@@ -57,17 +57,17 @@ func (b *Board) Run(ctx context.Context) {
 
 // nowLocked returns for how long the process has run. While ticks are missing, it is suspended, and
 // no duty can make progress.
-func (b *Board) nowLocked() time.Duration {
+func (b *TaskStatuses) nowLocked() time.Duration {
 	return b.counted + min(time.Since(b.tickedAt), 2*tickInterval)
 }
 
-func (b *Board) dropEndedLocked() {
+func (b *TaskStatuses) dropEndedLocked() {
 	maps.DeleteFunc(b.workers, func(w *Worker, _ bool) bool { return w.ctx.Err() != nil })
 }
 
 // Start adds a worker, which rests at first. It counts until ctx ends or [Worker.End] is called.
 // place is where it works, such as a directory, or "".
-func (b *Board) Start(ctx context.Context, kind Kind, place string) *Worker {
+func (b *TaskStatuses) Start(ctx context.Context, kind Kind, place string) *Worker {
 	if b == nil {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -28,10 +28,10 @@ func withFaults(fault vfs.FaultFunc) hooks.Hooks {
 func TestAPartitionThatIsNotCompactedIsToldOnceUntilThatEnds(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	for name, end := range map[string]func(*dutySite, *atomic.Bool){
-		"the cause is gone":  func(_ *dutySite, isSound *atomic.Bool) { isSound.Store(true) },
-		"the cleaner is off": func(s *dutySite, _ *atomic.Bool) { nodetest.SetDefaults(s.T, s.admin, "log.cleaner.threads=0") },
-		"the topic is deleted": func(s *dutySite, _ *atomic.Bool) {
+	for name, end := range map[string]func(*taskSite, *atomic.Bool){
+		"the cause is gone":  func(_ *taskSite, isSound *atomic.Bool) { isSound.Store(true) },
+		"the cleaner is off": func(s *taskSite, _ *atomic.Bool) { nodetest.SetDefaults(s.T, s.admin, "log.cleaner.threads=0") },
+		"the topic is deleted": func(s *taskSite, _ *atomic.Bool) {
 			_, err := s.admin.DeleteTopic(s.Context(), "bad")
 			s.check(err)
 		},
@@ -50,9 +50,9 @@ func TestAPartitionThatIsNotCompactedIsToldOnceUntilThatEnds(t *testing.T) {
 				s.produce(topic, time.Now().Add(time.Second)) // begins a new segment
 			}
 			makeDirty("bad")
-			s.awaitFailing(duty.Compaction)
+			s.awaitFailing(background.Compaction)
 			makeDirty("good")
-			s.awaitSuccess(duty.Compaction)
+			s.awaitSuccess(background.Compaction)
 			s.awaitProblem(operate.PartitionsUncleanable, "bad-0", "permission denied")
 			end(s, &isSound)
 			s.awaitWell()
@@ -73,8 +73,8 @@ func TestAFailedScrubIsRepeatedBeforeTheNextPass(t *testing.T) {
 	s.fill("a")
 	s.fill("z")
 	fails.Store(true)
-	s.awaitProblem(operate.DutyFailing, duty.Scrubbing.Work, "z-0", `\x1b[31m<file>`)
-	s.awaitFailing(duty.Scrubbing)
+	s.awaitProblem(operate.DutyFailing, background.Scrubbing.Work, "z-0", `\x1b[31m<file>`)
+	s.awaitFailing(background.Scrubbing)
 	s.awaitPage("/readyz", "")
 	s.awaitPage("/healthz", "")
 	nodetest.SetDefaults(t, s.admin, "cluster.disk.scrub.ms=604800000")
@@ -83,7 +83,7 @@ func TestAFailedScrubIsRepeatedBeforeTheNextPass(t *testing.T) {
 }
 
 // awaitFullDisk waits until the health has two problems: a full disk, and a duty that fails for it.
-func (s *dutySite) awaitFullDisk(kind duty.Kind) {
+func (s *taskSite) awaitFullDisk(kind background.Kind) {
 	s.Helper()
 	nodetest.AwaitNoProblem(s.T, "the health has the full disk and the duty", func() string {
 		h, err := s.Health(s.Context())
@@ -108,7 +108,7 @@ func TestCheckpointsWithoutRoomAreAProblem(t *testing.T) {
 	isFull.Store(true)
 	defer isFull.Store(false)
 	s.kafka.Produce(t.Context(), &kgo.Record{Topic: "t"}, nil) // it waits if a checkpoint has failed already
-	s.awaitFullDisk(duty.Checkpoints)
+	s.awaitFullDisk(background.Checkpoints)
 	isFull.Store(false)
 	s.awaitWell()
 }
@@ -124,7 +124,7 @@ func TestRetentionThatHangsIsOverdue(t *testing.T) {
 		}
 		return nil
 	}), map[string]string{"log.retention.check.interval.ms": "100"})
-	s.board.SetLimits(duty.Limits{Overdue: time.Second})
+	s.board.SetLimits(background.Limits{Overdue: time.Second})
 	s.fill("t", "retention.ms", "1", "file.delete.delay.ms", "100")
 	s.awaitProblem(operate.DutyOverdue, "retention is overdue on broker 1", "/logs")
 	release()
@@ -145,9 +145,9 @@ func TestAReplicaThatCannotBeOpenedIsAProblemUntilItOpens(t *testing.T) {
 	defer isFull.Store(false)
 	_, err := s.admin.CreateTopic(s.Context(), 1, 1, nil, "late")
 	s.check(err)
-	s.awaitFailing(duty.Opening)
-	s.awaitFullDisk(duty.Opening)
+	s.awaitFailing(background.Opening)
+	s.awaitFullDisk(background.Opening)
 	isFull.Store(false)
-	s.awaitSuccess(duty.Opening)
+	s.awaitSuccess(background.Opening)
 	s.awaitWell()
 }

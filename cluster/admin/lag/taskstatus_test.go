@@ -10,13 +10,13 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 func TestASilentLeaderIsAFailureThatEndsWithoutAScrape(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := testOptions(metadata.LevelOfLag, groups.CommittedOffset{Group: "g", Topic: "a"}, groups.CommittedOffset{Group: "g", Topic: "a", Partition: 1})
-		o.Duties = duty.NewBoard()
+		o.Duties = background.NewTaskStatuses()
 		go o.Duties.Run(t.Context())
 		backAt := time.Now().Add(2 * time.Minute)
 		o.Remote = func(_ context.Context, _ *metadata.BrokerInfo, offsets []replica.PartitionOffset) ([]replica.Unread, error) {

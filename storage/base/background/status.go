@@ -1,4 +1,4 @@
-package duty
+package background
 
 import (
 	"cmp"
@@ -38,7 +38,7 @@ func (t *Trouble) add(words ...string) {
 }
 
 // Statuses returns the duties that this node has had since its start, by name.
-func (b *Board) Statuses() []Status {
+func (b *TaskStatuses) Statuses() []Status {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.dropEndedLocked()

@@ -1,7 +1,7 @@
-// Package duty collects the evidence that the background work of a node succeeds. A node has one
-// [Board], from which the cluster's health and the metrics are made. Each loop has a [Worker]:
+// Package background collects the evidence that the background work of a node succeeds. A node has one
+// [TaskStatuses], from which the cluster's health and the metrics are made. Each loop has a [Worker]:
 //
-//	w := board.Start(ctx, duty.Scrubbing, dir)
+//	w := board.Start(ctx, background.Scrubbing, dir)
 //	for ... {
 //		w.Expect(0)              // work begins, or has made progress
 //		w.Report(partition, err) // an attempt has ended
@@ -19,4 +19,4 @@
 //
 // Any goroutine may call any method. The board's lock is a leaf. A nil Board returns nil Workers,
 // which do nothing. The package is below storage, since log directories are its lowest users.
-package duty
+package background

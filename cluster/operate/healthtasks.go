@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -13,20 +13,20 @@ func init() { assessWith(problems.Duties, eachBroker((*Health).assessDuties)) }
 
 // closerReports has, by duty, the kinds that tell its failure in more detail.
 var closerReports = map[string][]ProblemKind{
-	duty.Compaction.Name:  {PartitionsUncleanable},
-	duty.Opening.Name:     {LogDirFailed, PartitionsFaulty},
-	duty.Points.Name:      {BackupFailing},
-	duty.Samples.Name:     {BackupFailing},
-	duty.Sweeps.Name:      {BackupFailing, BackupNotSwept},
-	duty.Tiering.Name:     {BackupFailing, TieringBehind},
-	duty.Mirrors.Name:     {MirrorFailing, MirrorHalted},
-	duty.DeadLetters.Name: {ShareGroupBlocked},
-	duty.TLSKeys.Name:     {CertificateRefused},
+	background.Compaction.Name:  {PartitionsUncleanable},
+	background.Opening.Name:     {LogDirFailed, PartitionsFaulty},
+	background.Points.Name:      {BackupFailing},
+	background.Samples.Name:     {BackupFailing},
+	background.Sweeps.Name:      {BackupFailing, BackupNotSwept},
+	background.Tiering.Name:     {BackupFailing, TieringBehind},
+	background.Mirrors.Name:     {MirrorFailing, MirrorHalted},
+	background.DeadLetters.Name: {ShareGroupBlocked},
+	background.TLSKeys.Name:     {CertificateRefused},
 }
 
 // assessDuties adds the duties that keep failing or are overdue. h must have all other problems.
 // The texts have no times, since 'cluster health --watch' prints each report that differs.
-func (h *Health) assessDuties(id int32, statuses []duty.Status) {
+func (h *Health) assessDuties(id int32, statuses []background.Status) {
 	for _, s := range statuses {
 		if s.Failing.Count > 0 && !h.useCloserReport(id, closerReports[s.Name]) {
 			h.add(Problem{Kind: DutyFailing, Severity: Warning, Broker: id, Why: describeTrouble(s.Failing), Next: escape.Line(s.Next),
@@ -60,7 +60,7 @@ func (h *Health) useCloserReport(broker int32, kinds []ProblemKind) bool {
 	return slices.ContainsFunc(h.Problems, isCloser)
 }
 
-func describeTrouble(t duty.Trouble) string {
+func describeTrouble(t background.Trouble) string {
 	if t.Count > 1 && t.Example != "" {
 		return fmt.Sprintf("%s (and %d more)", escape.Line(t.Example), t.Count-1)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 func TestRightsDecideWhatTheHealthShowsOfADuty(t *testing.T) {
@@ -23,7 +23,7 @@ func TestRightsDecideWhatTheHealthShowsOfADuty(t *testing.T) {
 		s := newDutySite(t, hooks.Hooks{}, map[string]string{
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
 		})
-		s.board.Start(t.Context(), duty.Tiering, "").Report("salaries-0", errors.New("refused"))
+		s.board.Start(t.Context(), background.Tiering, "").Report("salaries-0", errors.New("refused"))
 		s.awaitProblem(operate.DutyFailing, "salaries-0: refused")
 		for _, acl := range []*kadm.ACLBuilder{
 			kadm.NewACLs().Allow("User:ANONYMOUS").Operations(kadm.OpAll),

@@ -18,7 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 func TestAFailingMirrorIsToldOnceUntilItIsPaused(t *testing.T) {
@@ -28,9 +28,9 @@ func TestAFailingMirrorIsToldOnceUntilItIsPaused(t *testing.T) {
 	s := newDutySite(t, hooks.Hooks{}, nil)
 	_, err := s.CreateMirror(t.Context(), "m", operate.MirrorOptions{Servers: []string{source.Client()}}, nil, false)
 	s.check(err)
-	s.awaitSuccess(duty.Mirrors)
+	s.awaitSuccess(background.Mirrors)
 	source.Stop()
-	s.awaitFailing(duty.Mirrors)
+	s.awaitFailing(background.Mirrors)
 	if p := s.awaitProblem(operate.MirrorFailing); p.Mirror != "m" {
 		t.Errorf("got %+v, want the mirror m", p)
 	}
@@ -53,24 +53,24 @@ func TestDeadLettersFailUntilTheirTopicAllowsThem(t *testing.T) {
 	member := nodetest.ManualClient(t, []string{s.node.Address().Client}, kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 	member.PollFetches(nodetest.Context(t)).EachRecord(func(r *kgo.Record) { r.Ack(kgo.AckReject) })
 	s.check(member.FlushAcks(nodetest.Context(t)))
-	s.awaitFailing(duty.DeadLetters)
+	s.awaitFailing(background.DeadLetters)
 	if p := s.awaitProblem(operate.ShareGroupBlocked); p.Group != "g" {
 		t.Errorf("got %+v, want the group g", p)
 	}
 	set(kmsg.ConfigResourceTypeTopic, "dlq.g", config.DeadLettersEnabled, "true")
-	s.awaitSuccess(duty.DeadLetters)
+	s.awaitSuccess(background.DeadLetters)
 	s.awaitWell()
 }
 
 func TestKeyFilesThatCannotBeReloadedFailUntilTheyAreRestored(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	for kind, file := range map[duty.Kind]string{duty.TLSKeys: datadir.NodeCertificateName, duty.Secret: datadir.SecretName} {
+	for kind, file := range map[background.Kind]string{background.TLSKeys: datadir.NodeCertificateName, background.Secret: datadir.SecretName} {
 		t.Run(kind.Name, func(t *testing.T) {
 			t.Parallel()
 			node := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secure = true })
 			board := hooks.PartsOf(node.Node()).Duties()
-			board.SetLimits(duty.Limits{})
+			board.SetLimits(background.Limits{})
 			name := filepath.Join(node.Dir(), file)
 			sound, err := os.ReadFile(name)
 			if err != nil {
@@ -81,7 +81,7 @@ func TestKeyFilesThatCannotBeReloadedFailUntilTheyAreRestored(t *testing.T) {
 					t.Fatal(err)
 				}
 				wait.Until(t, "the duty fails exactly while the file is empty", func() bool {
-					return (content == nil) == slices.ContainsFunc(board.Statuses(), func(s duty.Status) bool { return s.Kind == kind && s.Failing.Count > 0 })
+					return (content == nil) == slices.ContainsFunc(board.Statuses(), func(s background.Status) bool { return s.Kind == kind && s.Failing.Count > 0 })
 				})
 			}
 		})

@@ -1,4 +1,4 @@
-package duty
+package background
 
 // Kind is a duty.
 type Kind struct {

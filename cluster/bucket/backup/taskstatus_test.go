@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
@@ -27,7 +27,7 @@ func TestAFailedSweepIsRepeatedWithTheLaterRoots(t *testing.T) {
 		c.swept.note(errors.New("access denied"))
 		retry("during the pause", 0)
 		c.lastSweep.addRoots([]bucket.PointName{{Number: 4}, {Number: 9}})
-		time.Sleep(duty.RetryPause)
+		time.Sleep(background.RetryPause)
 		retry("after the pause", 1)
 		retry("during the sweep", 1)
 		if got := c.lastSweep; got.horizon.Number != 5 || !slices.Equal(got.roots, []bucket.PointName{{Number: 9}}) {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/base/duty"
+	"github.com/kraftgo/kraftgo/storage/base/background"
 )
 
 var (
@@ -32,7 +32,7 @@ func (m *Monitor) retryAfterFailureLocked(untilDue time.Duration) {
 	if !m.hasFailed.Swap(false) || m.worker == nil {
 		return
 	}
-	m.mu.retry = time.AfterFunc(max(untilDue, duty.RetryPause), func() {
+	m.mu.retry = time.AfterFunc(max(untilDue, background.RetryPause), func() {
 		if m.opts.Stopping.Err() == nil {
 			m.Lags()
 		}

@@ -1,4 +1,4 @@
-package duty
+package background
 
 import (
 	"context"
@@ -45,7 +45,7 @@ func TestAFailureEndsOnlyWithItsPart(t *testing.T) {
 		"a context": func(_ *Worker, cancel context.CancelFunc) { cancel() },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := NewBoard()
+			b := NewTaskStatuses()
 			go b.Run(t.Context())
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -71,7 +71,7 @@ func TestAFailureEndsOnlyWithItsPart(t *testing.T) {
 
 func TestOnlyAWorkerThatCouldMakeProgressIsOverdue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := NewBoard()
+		b := NewTaskStatuses()
 		w := b.Start(t.Context(), Compaction, "")
 		after := func(d time.Duration, what string, want int) {
 			t.Helper()
