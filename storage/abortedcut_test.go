@@ -11,7 +11,7 @@ import (
 // after the truncation. The producer's next transaction gets the same offsets, and must not count
 // as aborted.
 func TestTruncatedTransactionsDoNotComeBack(t *testing.T) {
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, Options{})
 	mustAppend(t, l, testBatch{})
 	transact := func(marker string, sequence wire.Sequence) {

@@ -40,7 +40,7 @@ func TestOnlyAnAgreedTimeDeletesByAge(t *testing.T) {
 	begin := time.Now().Add(month) // this machine's clock, which stamps the files, is behind
 	for _, timestamp := range []wire.Timestamp{wire.Timestamp(begin.UnixMilli()), wire.NoTimestamp} {
 		clock := &testTime{begin, true}
-		l := clock.open(t, testConfig(testFS(t), &testKeeper{}), Options{RetentionAge: time.Minute})
+		l := clock.open(t, testConfig(testFS(t), &testCheckpointStore{}), Options{RetentionAge: time.Minute})
 		mustAppend(t, l, testBatch{timestamp: timestamp, idPlusOne: 1})
 		wantRetained(t, l, 0, 1)
 		if at, _ := l.RetentionDue(); at.Sub(l.config.Now()).Round(time.Second) != time.Minute {
@@ -58,7 +58,7 @@ func TestOnlyAnAgreedTimeDeletesByAge(t *testing.T) {
 
 func TestAStampInTheFutureKeepsNoFileOfATieredLog(t *testing.T) {
 	clock := &testTime{time.Now(), true}
-	l := clock.open(t, testConfig(testFS(t), &testKeeper{}), Options{RetentionAge: time.Minute})
+	l := clock.open(t, testConfig(testFS(t), &testCheckpointStore{}), Options{RetentionAge: time.Minute})
 	mustAppend(t, l, testBatch{timestamp: wire.Timestamp(clock.now.Add(month).UnixMilli())})
 	for want := range 2 {
 		if ends, err := l.Tiers().Surplus(LocalRetention{Age: time.Minute, Bytes: -1}, false); err != nil || len(ends) != want {
@@ -71,7 +71,7 @@ func TestAStampInTheFutureKeepsNoFileOfATieredLog(t *testing.T) {
 
 func TestAGuessOfTheTimeKeepsNoFileOfATieredLog(t *testing.T) {
 	clock := &testTime{time.Now().Add(month), false}
-	l := clock.open(t, testConfig(testFS(t), &testKeeper{}), Options{RetentionAge: time.Minute})
+	l := clock.open(t, testConfig(testFS(t), &testCheckpointStore{}), Options{RetentionAge: time.Minute})
 	mustAppend(t, l, testBatch{timestamp: wire.Timestamp(clock.now.UnixMilli())})
 	*clock = testTime{time.Now().Add(time.Hour), true}
 	if ends, err := l.Tiers().Surplus(LocalRetention{Age: time.Minute, Bytes: -1}, false); err != nil || len(ends) != 1 {
@@ -81,7 +81,7 @@ func TestAGuessOfTheTimeKeepsNoFileOfATieredLog(t *testing.T) {
 }
 
 func TestRetentionBySizeNeedsNoAgreedTime(t *testing.T) {
-	l := new(testTime).open(t, testConfig(testFS(t), &testKeeper{}), Options{SegmentBytes: 2048, RetentionBytes: 1000})
+	l := new(testTime).open(t, testConfig(testFS(t), &testCheckpointStore{}), Options{SegmentBytes: 2048, RetentionBytes: 1000})
 	for range 3 {
 		mustAppend(t, l, testBatch{valueBytes: 1500})
 	}
@@ -90,7 +90,7 @@ func TestRetentionBySizeNeedsNoAgreedTime(t *testing.T) {
 
 func TestAStartWithAWrongClockForgetsNoProducer(t *testing.T) {
 	for _, by := range []time.Duration{month, -month} {
-		fs, keeper, right := testFS(t), &testKeeper{}, testTime{time.Now(), true}
+		fs, keeper, right := testFS(t), &testCheckpointStore{}, testTime{time.Now(), true}
 		l := right.open(t, testConfig(fs, keeper), Options{RetentionAge: Unlimited})
 		mustAppend(t, l, seqBatch(1, 0, 0, 1))
 		if _, err := l.Checkpoint(); err != nil {
@@ -111,7 +111,7 @@ func TestAStartWithAWrongClockForgetsNoProducer(t *testing.T) {
 func TestASnapshotWithAGuessedTimeForgetsNoProducer(t *testing.T) {
 	for _, reload := range []string{"truncation", "restart", "restart with the wrong clock"} {
 		t.Run(reload, func(t *testing.T) {
-			fs, keeper, right := testFS(t), &testKeeper{}, testTime{time.Now(), true}
+			fs, keeper, right := testFS(t), &testCheckpointStore{}, testTime{time.Now(), true}
 			clock := right
 			open := func() *Log { return clock.open(t, testConfig(fs, keeper), Options{RetentionAge: Unlimited}) }
 			b := seqBatch(1, 0, 0, 1)
@@ -155,7 +155,7 @@ func TestASnapshotWithAGuessedTimeForgetsNoProducer(t *testing.T) {
 func TestAWriteWithoutAnAgreedTimeAgesFromTheAgreement(t *testing.T) {
 	for _, by := range []time.Duration{month, -month} {
 		clock := &testTime{time.Now(), true}
-		l := clock.open(t, testConfig(testFS(t), &testKeeper{}), Options{RetentionAge: Unlimited})
+		l := clock.open(t, testConfig(testFS(t), &testCheckpointStore{}), Options{RetentionAge: Unlimited})
 		*clock = testTime{time.Now().Add(by), false}
 		mustAppend(t, l, seqBatch(1, 0, 0, 1))
 		*clock = testTime{time.Now(), true}

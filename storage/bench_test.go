@@ -11,7 +11,7 @@ import (
 // benchLog opens a log on the real disk. The log keeps records of any age.
 func benchLog(b *testing.B, o Options) *Log {
 	b.Helper()
-	c := testConfig(vfs.OS, &testKeeper{})
+	c := testConfig(vfs.OS, &testCheckpointStore{})
 	c.Dir = b.TempDir() + "/t-0"
 	o.RetentionAge = Unlimited
 	l, _, err := Open(c, o)

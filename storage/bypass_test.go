@@ -26,7 +26,7 @@ func TestALogBypassesOnlyIfItsSyncsAreQuicker(t *testing.T) {
 				}
 				return nil
 			})
-			c := testConfig(fs, &testKeeper{})
+			c := testConfig(fs, &testCheckpointStore{})
 			c.WAL = wal.New(wal.Options{FS: fs, Dir: "/data", MinFileBytes: 32 << 20})
 			defer c.WAL.Close()
 			durable := make(chan struct{}, 1)

@@ -21,7 +21,7 @@ import (
 type compactedLog struct {
 	t      testing.TB
 	fs     vfs.FS
-	keeper *testKeeper
+	keeper *testCheckpointStore
 	random *rand.Rand
 	now    time.Time
 	log    *Log
@@ -42,7 +42,7 @@ type keyValue struct {
 var compactedOptions = Options{SegmentBytes: 2048, IndexInterval: 200, Compaction: &Compaction{MaxLag: time.Hour, DeleteRetention: time.Minute}}
 
 func newCompactedLog(t testing.TB, fs vfs.FS, seed uint64) *compactedLog {
-	c := &compactedLog{t: t, fs: fs, keeper: &testKeeper{}, random: rand.New(rand.NewPCG(seed, 0)), now: time.UnixMilli(1_000_000), written: map[wire.Offset]keyValue{}}
+	c := &compactedLog{t: t, fs: fs, keeper: &testCheckpointStore{}, random: rand.New(rand.NewPCG(seed, 0)), now: time.UnixMilli(1_000_000), written: map[wire.Offset]keyValue{}}
 	c.open()
 	return c
 }

@@ -21,8 +21,8 @@ func TestFilesReplacedAfterACleanStop(t *testing.T) {
 	for _, size := range []int{10, 3000} {
 		// newStoppedLog returns the file system and the keeper of a log after a clean stop, and the
 		// content of its only segment.
-		newStoppedLog := func(records int) (*vfs.Mem, *testKeeper, []byte) {
-			fs, k := testFS(t), &testKeeper{}
+		newStoppedLog := func(records int) (*vfs.Mem, *testCheckpointStore, []byte) {
+			fs, k := testFS(t), &testCheckpointStore{}
 			l, _ := testLog(t, fs, k, Options{})
 			for range records {
 				mustAppend(t, l, testBatch{valueBytes: size})

@@ -39,7 +39,7 @@ func TestADamagedCleanedOffsetCommitsNoTransaction(t *testing.T) {
 
 // No cleaner would bring such a log up to the offset, and no repair could be made from it.
 func TestALogThatIsNotCompactedAnyMoreKeepsItsRemovalOffset(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{SharedRemoval: true})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{SharedRemoval: true})
 	if l.AllowRemovalBelow(7); l.Compacted().RemovedBelow != 0 {
 		t.Errorf("the log has %+v, want that nothing may be removed", l.Compacted())
 	}

@@ -18,7 +18,7 @@ import (
 // must get all records up to End at any moment, undamaged and without a gap.
 func TestReadsDuringAppendsAndSyncs(t *testing.T) {
 	const batches, readers = 3000, 3
-	c := testConfig(vfs.OS, &testKeeper{})
+	c := testConfig(vfs.OS, &testCheckpointStore{})
 	c.Dir, c.Schedule = t.TempDir()+"/t-0", nil
 	c.Files = segment.NewFileCache(vfs.OS, 2) // so small that files are often closed and opened again
 	var mu sync.Mutex
@@ -94,7 +94,7 @@ func readUpTo(t *testing.T, l *Log, target wire.Offset) {
 // A Slice can be read after SetLogStart has deleted its segment from the log. It can still be read
 // after EmptyTrash has removed the segment's file from the disk, one minute later.
 func TestSliceOutlivesItsSegment(t *testing.T) {
-	c := testConfig(vfs.OS, &testKeeper{})
+	c := testConfig(vfs.OS, &testCheckpointStore{})
 	c.Dir = t.TempDir() + "/t-0"
 	now := time.UnixMilli(1_000_000)
 	c.Now = func() time.Time { return now }
@@ -141,7 +141,7 @@ func readSlice(t *testing.T, s *Slice) []byte {
 func TestSendToASocket(t *testing.T) {
 	for name, fs := range map[string]vfs.FS{"sendfile": vfs.OS, "copy": testFS(t)} {
 		t.Run(name, func(t *testing.T) {
-			c := testConfig(fs, &testKeeper{})
+			c := testConfig(fs, &testCheckpointStore{})
 			if fs == vfs.OS {
 				c.Dir = t.TempDir() + "/t-0"
 			}
@@ -212,7 +212,7 @@ func TestRetentionByTimeAndSize(t *testing.T) {
 		"a compacted topic":           {Options{RetentionAge: time.Hour, KeepOld: true}, 40, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
-			k := &testKeeper{}
+			k := &testCheckpointStore{}
 			cfg := testConfig(testFS(t), k)
 			cfg.Now = func() time.Time { return time.UnixMilli(4 * day) }
 			o := c.o

@@ -60,7 +60,7 @@ type testReplica struct {
 	*Log
 	name         string
 	fs           *vfs.Mem
-	keeper       *testKeeper
+	keeper       *testCheckpointStore
 	options      Options
 	hasOneSource bool
 }
@@ -74,7 +74,7 @@ type writtenRecord struct {
 func newTestPartition(t *testing.T, seed uint64, counts map[string]int) *testPartition {
 	p := &testPartition{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 38)), now: time.UnixMilli(1_000_000), epochs: []wire.EpochStart{{}}, counts: counts}
 	for i := range p.replicas {
-		r := &testReplica{name: fmt.Sprint("replica ", i), fs: testFS(t), keeper: &testKeeper{}, options: Options{
+		r := &testReplica{name: fmt.Sprint("replica ", i), fs: testFS(t), keeper: &testCheckpointStore{}, options: Options{
 			SegmentBytes: int32(1024 + 300*i), IndexInterval: 200, SharedRemoval: true, Compaction: &Compaction{MaxLag: time.Hour},
 		}}
 		p.replicas[i] = r
@@ -150,7 +150,7 @@ func (p *testPartition) step() {
 		r.fs = r.fs.Crash(p.random)
 		p.open(r)
 	case r != p.leader:
-		what, r.fs, r.keeper = "is replaced", testFS(p.t), &testKeeper{}
+		what, r.fs, r.keeper = "is replaced", testFS(p.t), &testCheckpointStore{}
 		p.open(r)
 	}
 	p.trace = append(p.trace, fmt.Sprintf("%s %s: end %d, %+v", r.name, what, r.End(), r.Compacted()))

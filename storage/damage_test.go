@@ -20,9 +20,9 @@ const logFile = "/data/t-0/00000000000000000000.log"
 // logWithBatches returns a file system with a log of n synced batches of one record, its keeper,
 // and the bytes of the batches. The process has ended without a clean stop. The last checkpoint was
 // made after checkpointAfter batches; 0: there was none.
-func logWithBatches(t *testing.T, n, checkpointAfter int) (*vfs.Mem, *testKeeper, []byte) {
+func logWithBatches(t *testing.T, n, checkpointAfter int) (*vfs.Mem, *testCheckpointStore, []byte) {
 	t.Helper()
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, Options{IndexInterval: 1})
 	var all []byte
 	for i := range n {
@@ -304,7 +304,7 @@ func TestABatchWithoutItsFirstBytesIsATornTail(t *testing.T) {
 	const start = 1<<56 + 1<<24 + 7                           // its bytes 0, 4 and 7 are not zero
 	for _, bytesInFirstSector := range []int{1, 2, 6, 8, 9} { // bytes of the second batch in the first sector
 		for _, bytesEarlier := range []int{0, 40} { // by how many bytes the second batch begins earlier
-			fs, k := testFS(t), &testKeeper{}
+			fs, k := testFS(t), &testCheckpointStore{}
 			l, _ := testLog(t, fs, k, Options{})
 			if err := l.TruncateFullyAndStartAt(start); err != nil {
 				t.Fatal(err)
@@ -347,7 +347,7 @@ func TestABatchWithoutItsFirstBytesIsATornTail(t *testing.T) {
 // batch seems to have a lower offset than the second one. Recovery must not conclude that the
 // offset of the second batch is too high.
 func TestABatchWithoutItsFirstBytesAfterAGap(t *testing.T) {
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, Options{})
 	// Seven bytes of the third batch are in the sector that was never written. They are the first
 	// seven of the eight bytes of the batch's offset, 301 (0x012d). Only 0x2d remains, so the
@@ -393,7 +393,7 @@ func TestBadIndexesAreRebuilt(t *testing.T) {
 		},
 	} {
 		for _, suffix := range []string{segment.IndexSuffix, segment.TimeIndexSuffix} {
-			fs, k := testFS(t), &testKeeper{}
+			fs, k := testFS(t), &testCheckpointStore{}
 			l, _ := testLog(t, fs, k, Options{IndexInterval: 100, SegmentBytes: 2048})
 			var all []byte
 			for i := range 60 {
@@ -468,7 +468,7 @@ func TestAnAppendToAFullDiskChangesNothing(t *testing.T) {
 		}
 		return nil
 	})
-	l, _ := testLog(t, fs, &testKeeper{}, Options{})
+	l, _ := testLog(t, fs, &testCheckpointStore{}, Options{})
 	mustAppend(t, l, seqBatch(1, 0, 0, 1))
 	writeErr = &vfs.Torn{Bytes: 30, Err: syscall.ENOSPC}
 	if _, _, err := l.AppendAsLeader(Append{Batches: seqBatch(1, 0, 1, 1).encode(), LeaderEpoch: 1}); !errors.Is(err, syscall.ENOSPC) {
@@ -505,7 +505,7 @@ func TestAFullDiskWhenASegmentIsCreated(t *testing.T) {
 				}
 				return nil
 			})
-			k := &testKeeper{}
+			k := &testCheckpointStore{}
 			l, _ := testLog(t, fs, k, Options{SegmentBytes: 1024})
 			var want []byte
 			add := func(b testBatch) {
@@ -561,7 +561,7 @@ func TestAFailedSyncClosesTheLogForGood(t *testing.T) {
 		}
 		return nil
 	})
-	c := testConfig(fs, &testKeeper{})
+	c := testConfig(fs, &testCheckpointStore{})
 	c.OnFault = func(error) { reportCount++ }
 	l, _, err := Open(c, Options{})
 	if err != nil {
@@ -585,7 +585,7 @@ func TestAFailedSyncClosesTheLogForGood(t *testing.T) {
 }
 
 func TestFollowerKeepsOffsetsAndEpochs(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{SegmentBytes: 1024})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{SegmentBytes: 1024})
 	var all []byte
 	next := wire.Offset(0)
 	for i := range 30 {
@@ -623,9 +623,9 @@ func TestFollowerKeepsOffsetsAndEpochs(t *testing.T) {
 // damagedLog returns the file system, the keeper and the end offset of a log of 40 batches in
 // several segments. The log was closed cleanly. Then the header of the batch at offset 5, in the
 // first segment, was damaged. The first function that reads this header finds the damage.
-func damagedLog(t *testing.T, o Options) (fs *vfs.Mem, k *testKeeper, end wire.Offset) {
+func damagedLog(t *testing.T, o Options) (fs *vfs.Mem, k *testCheckpointStore, end wire.Offset) {
 	t.Helper()
-	fs, k = testFS(t), &testKeeper{}
+	fs, k = testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, o)
 	for i := range 40 {
 		b := seqBatch(1, 0, wire.Sequence(i), 1)

@@ -35,7 +35,7 @@ func TestEachDeletionIsReportedWithItsOffsetsAndReason(t *testing.T) {
 	} {
 		var got []Deletion
 		c.options.SegmentBytes = 2048
-		l, _ := testLog(t, testFS(t), &testKeeper{}, c.options)
+		l, _ := testLog(t, testFS(t), &testCheckpointStore{}, c.options)
 		l.config.OnDeletion = func(d Deletion) { got = append(got, d) }
 		for range 4 { // a segment each
 			mustAppend(t, l, testBatch{valueBytes: 1500})

@@ -95,7 +95,7 @@
 //   - the process is killed: Open reads the records from the recovery point on, cuts off a torn
 //     tail, and rebuilds indexes, epochs and producers from these records;
 //   - bytes are damaged below the recovery point, or Open must cut off records that were noted as
-//     durable ([Keeper.Note]), or a valid batch follows damage that is no hole: the replica is suspect
+//     durable ([CheckpointStore.Note]), or a valid batch follows damage that is no hole: the replica is suspect
 //     ([OpenReport.Suspect]). Open cuts nothing below the recovery point. The replica stays suspect
 //     across restarts, until [Log.ClearSuspect];
 //   - bytes below the recovery point are damaged while the log is open: a reader of these bytes

@@ -12,7 +12,7 @@ import (
 
 // logOfManyFiles returns a log with one record in each segment.
 func logOfManyFiles(t *testing.T, segments, capacity int) *Log {
-	c := testConfig(testFS(t), &testKeeper{})
+	c := testConfig(testFS(t), &testCheckpointStore{})
 	c.Files = segment.NewFileCache(c.FS, capacity)
 	l, _, err := Open(c, Options{SegmentBytes: 1024})
 	if err != nil {

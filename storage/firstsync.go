@@ -24,7 +24,7 @@ type firstSync struct {
 // must still call [Log.RunSync]: those that need a sync of their own, or have requested another.
 // The first sync of a log alone waits for the disk six times. Here all new logs share two calls of
 // syncAll, which makes all files and names durable that were written before the call, and their
-// calls of [Keeper].Begin are made at the same time. If syncAll fails, all new logs are closed.
+// calls of [CheckpointStore].Begin are made at the same time. If syncAll fails, all new logs are closed.
 func RunFirstSyncs(logs []*Log, syncAll func() error) (more []*Log) {
 	var shared []*firstSync
 	for _, l := range logs {

@@ -19,7 +19,7 @@ func TestFlushLimits(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			requested := make(chan *Log, 1)
-			c := testConfig(testFS(t), &testKeeper{})
+			c := testConfig(testFS(t), &testCheckpointStore{})
 			c.Schedule = func(l *Log) { requested <- l }
 			l, _, err := Open(c, tc.options)
 			if err != nil {
@@ -45,7 +45,7 @@ func TestFlushLimits(t *testing.T) {
 // The maximum age of each segment is Options.SegmentAge minus a random time, which is less than
 // Options.SegmentJitter. A record past that age goes into a new segment.
 func TestSegmentJitter(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{SegmentAge: time.Hour, SegmentJitter: time.Minute})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{SegmentAge: time.Hour, SegmentJitter: time.Minute})
 	for i := range 20 {
 		mustAppend(t, l, testBatch{timestamp: 1000})
 		s := l.activeLocked()

@@ -38,12 +38,12 @@ func TestCopyKeepsTheStartsOfEpochsInACrash(t *testing.T) {
 				t.Errorf("hidesEpochStart returns %t, want %t", got, c.isHidden)
 			}
 			files := testFS(t)
-			l, _ := testLog(t, files, &testKeeper{}, Options{})
+			l, _ := testLog(t, files, &testCheckpointStore{}, Options{})
 			if err := (Receiver{l}).Apply(logcopy.Decision{Kind: logcopy.Continue}, batches, &source); err != nil {
 				t.Fatal(err)
 			}
 			for crash := range 2 { // the log is not closed, and gets no checkpoint
-				l, _ = testLog(t, files, &testKeeper{}, Options{})
+				l, _ = testLog(t, files, &testCheckpointStore{}, Options{})
 				if got := l.EpochStarts(10); !slices.Equal(got, source.Epochs) {
 					t.Fatalf("after crash %d the epochs are %v, want %v", crash+1, got, source.Epochs)
 				}

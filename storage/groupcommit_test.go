@@ -21,7 +21,7 @@ func TestRequestsInFlightShareASync(t *testing.T) {
 					<-time.After(syncTime)
 				}
 				return nil
-			}), &testKeeper{})
+			}), &testCheckpointStore{})
 			synced := make(chan struct{}, rounds*inFlight)
 			c.Schedule, c.OnDurable = nil, func(wire.Offset) { synced <- struct{}{} }
 			l, _, err := Open(c, Options{})
@@ -56,7 +56,7 @@ func TestOneQuickSyncShowsThatTheDiskIsFast(t *testing.T) {
 				<-time.After(time.Duration(syncTime.Load()))
 			}
 			return nil
-		}), &testKeeper{})
+		}), &testCheckpointStore{})
 		c.Schedule = func(*Log) {}
 		l, _, err := Open(c, Options{})
 		if err != nil {

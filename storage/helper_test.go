@@ -86,21 +86,21 @@ func (t testBatch) encode() []byte {
 	return b
 }
 
-// testKeeper is a Keeper in memory. As in each Keeper, Start stores the offset at which the log
+// testCheckpointStore is a Keeper in memory. As in each Keeper, Start stores the offset at which the log
 // starts, and Begin stores that the log has files.
-type testKeeper struct{ kept Kept }
+type testCheckpointStore struct{ kept Kept }
 
-func (k *testKeeper) Note(o wire.Offset) { k.kept.Noted = o }
-func (k *testKeeper) LowerTo(o wire.Offset) error {
+func (k *testCheckpointStore) Note(o wire.Offset) { k.kept.Noted = o }
+func (k *testCheckpointStore) LowerTo(o wire.Offset) error {
 	k.kept.Noted = min(k.kept.Noted, o)
 	k.kept.RecoveryPoint = min(k.kept.RecoveryPoint, o)
 	return nil
 }
-func (k *testKeeper) Start(o wire.Offset) error { k.kept.LogStart = o; return nil }
-func (k *testKeeper) Begin() error              { k.kept.Started = true; return nil }
+func (k *testCheckpointStore) Start(o wire.Offset) error { k.kept.LogStart = o; return nil }
+func (k *testCheckpointStore) Begin() error              { k.kept.Started = true; return nil }
 
 // testLog opens a log that starts no sync by itself.
-func testLog(t testing.TB, fs vfs.FS, k *testKeeper, o Options) (*Log, OpenReport) {
+func testLog(t testing.TB, fs vfs.FS, k *testCheckpointStore, o Options) (*Log, OpenReport) {
 	t.Helper()
 	l, r, err := Open(testConfig(fs, k), o)
 	if err != nil {
@@ -109,7 +109,7 @@ func testLog(t testing.TB, fs vfs.FS, k *testKeeper, o Options) (*Log, OpenRepor
 	return l, r
 }
 
-func testConfig(fs vfs.FS, k *testKeeper) Config {
+func testConfig(fs vfs.FS, k *testCheckpointStore) Config {
 	return Config{
 		FS: fs, Dir: "/data/t-0", TopicID: wire.TopicID{1}, Kept: k.kept, Keeper: k,
 		Schedule: func(*Log) {}, Now: func() time.Time { return time.UnixMilli(1_000_000) },

@@ -15,7 +15,7 @@ type agingLog struct {
 	*Log
 	t      *testing.T
 	fs     vfs.FS
-	keeper testKeeper
+	keeper testCheckpointStore
 	now    *time.Time
 }
 

@@ -469,16 +469,16 @@ func (c Config) withDefaults() Config {
 		c.Now = time.Now
 	}
 	if c.Keeper == nil {
-		c.Keeper = noKeeper{}
+		c.Keeper = noCheckpointStore{}
 	}
 	c.Dir = path.Clean(c.Dir)
 	return c
 }
 
-// noKeeper is a [Keeper] that stores nothing.
-type noKeeper struct{}
+// noCheckpointStore is a [CheckpointStore] that stores nothing.
+type noCheckpointStore struct{}
 
-func (noKeeper) Note(wire.Offset)          {}
-func (noKeeper) LowerTo(wire.Offset) error { return nil }
-func (noKeeper) Start(wire.Offset) error   { return nil }
-func (noKeeper) Begin() error              { return nil }
+func (noCheckpointStore) Note(wire.Offset)          {}
+func (noCheckpointStore) LowerTo(wire.Offset) error { return nil }
+func (noCheckpointStore) Start(wire.Offset) error   { return nil }
+func (noCheckpointStore) Begin() error              { return nil }

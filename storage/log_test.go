@@ -16,7 +16,7 @@ import (
 
 func TestAppendedBatchesAreReadBack(t *testing.T) {
 	for _, fs := range []vfs.FS{testFS(t), vfs.OS} {
-		c := testConfig(fs, &testKeeper{})
+		c := testConfig(fs, &testCheckpointStore{})
 		if fs == vfs.OS {
 			c.Dir = t.TempDir() + "/t-0"
 		}
@@ -72,7 +72,7 @@ func TestAppendedBatchesAreReadBack(t *testing.T) {
 // BytesFrom returns the size of the records from an offset on, also across segments. The result may
 // be too large by up to one index interval and one batch. At the end of the log it returns 0.
 func TestBytesFrom(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{SegmentBytes: 4096, IndexInterval: 200})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{SegmentBytes: 4096, IndexInterval: 200})
 	for i := range 200 {
 		mustAppend(t, l, testBatch{records: int32(i%3 + 1), valueBytes: i % 50, timestamp: wire.Timestamp(i)})
 	}
@@ -93,7 +93,7 @@ func TestBytesFrom(t *testing.T) {
 // here the log starts at offset 8, and is cut at 5. The start is then lowered to the new end (as in
 // Kafka's UnifiedLog.truncateTo), and the log takes the new leader's records from that offset on.
 func TestTruncationBelowTheStartMovesTheStart(t *testing.T) {
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, Options{})
 	for range 10 {
 		mustAppend(t, l, testBatch{})
@@ -124,7 +124,7 @@ func TestTruncationBelowTheStartMovesTheStart(t *testing.T) {
 // durability=fsync, the records that were appended before must be synced. Otherwise a producer
 // that waits for them waits until the next append.
 func TestASwitchToFsyncSyncsEarlierRecords(t *testing.T) {
-	k := &testKeeper{}
+	k := &testCheckpointStore{}
 	c := testConfig(testFS(t), k)
 	requested := 0
 	c.Schedule = func(l *Log) { requested++ }
@@ -156,7 +156,7 @@ func TestASwitchToFsyncSyncsEarlierRecords(t *testing.T) {
 // log writes records that a producer waits for. When many records are appended in a short time, the
 // portions are larger.
 func TestAppendsInTheWALAreWrittenBack(t *testing.T) {
-	k := &testKeeper{}
+	k := &testCheckpointStore{}
 	fs := testFS(t)
 	c := testConfig(fs, k)
 	c.WAL = wal.New(wal.Options{FS: fs, Dir: "/data"})
@@ -248,7 +248,7 @@ func TestAnEmptySegmentIsNotRolled(t *testing.T) {
 		"an index without room for an entry": {Options{IndexBytes: 12}, 10},
 		"a batch larger than any segment":    {Options{SegmentBytes: 1024}, 2000},
 	} {
-		fs, k := testFS(t), &testKeeper{}
+		fs, k := testFS(t), &testCheckpointStore{}
 		l, _ := testLog(t, fs, k, c.o)
 		var all []byte
 		add := func(from, to wire.Offset) {
@@ -293,7 +293,7 @@ func TestAnEmptySegmentIsNotRolled(t *testing.T) {
 // among the remaining ones, even if a deleted record of the same segment had a larger one.
 func TestMaxTimestampOfTheRemainingRecords(t *testing.T) {
 	for _, segmentBytes := range []int32{1 << 20, 1024} {
-		l, _ := testLog(t, testFS(t), &testKeeper{}, Options{SegmentBytes: segmentBytes})
+		l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{SegmentBytes: segmentBytes})
 		times := []wire.Timestamp{900, 500, 800, 800, 300, 700}
 		for _, at := range times {
 			mustAppend(t, l, testBatch{timestamp: at, valueBytes: 400})

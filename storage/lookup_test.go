@@ -11,7 +11,7 @@ import (
 // TimestampAt finds the batch of an offset, and assumes that the timestamps in the batch rise
 // evenly.
 func TestTimestampAt(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{})
 	appendWith := func(b []byte) {
 		t.Helper()
 		if _, code, err := l.AppendAsLeader(Append{Batches: b, LeaderEpoch: 1}); code != 0 || err != nil {

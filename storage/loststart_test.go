@@ -9,7 +9,7 @@ import (
 
 // A start may defer its syncs, so a power loss can take the mark of the suspect replica back.
 func TestLostSegmentsAreFoundAgainIfTheirMarkIsLost(t *testing.T) {
-	fs, k, o := testFS(t), &testKeeper{}, Options{SegmentBytes: 1024}
+	fs, k, o := testFS(t), &testCheckpointStore{}, Options{SegmentBytes: 1024}
 	l, _ := testLog(t, fs, k, o)
 	for range 20 {
 		mustAppend(t, l, testBatch{valueBytes: 100})

@@ -72,7 +72,7 @@ func TestAReadGetsNoEarlierBatchWithTooHighAnOffset(t *testing.T) {
 	const batches, lowestByte = 48, 7
 	fs, options := testFS(t), compactedOptions
 	options.SegmentBytes, options.IndexInterval = 1<<20, 400
-	l, _ := testLog(t, fs, &testKeeper{}, options)
+	l, _ := testLog(t, fs, &testCheckpointStore{}, options)
 	var sound []batch.Header
 	for i := range 8 * batches { // the places of the last ones are in memory
 		h := batch.Header(readAll(t, l, mustAppend(t, l, testBatch{valueBytes: i}).First, l.End(), 1<<20))

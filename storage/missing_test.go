@@ -19,7 +19,7 @@ import (
 var refillOptions = Options{SegmentBytes: 1024, KeepOld: true, SharedRemoval: true}
 
 // transactionalLog returns a log with several leader epochs, whose transactions span segments.
-func transactionalLog(t *testing.T, fs vfs.FS, k *testKeeper, seed uint64) *Log {
+func transactionalLog(t *testing.T, fs vfs.FS, k *testCheckpointStore, seed uint64) *Log {
 	l, _ := testLog(t, fs, k, refillOptions)
 	random := rand.New(rand.NewPCG(seed, 0))
 	var sequences [2]wire.Sequence
@@ -67,7 +67,7 @@ func committedBatches(t *testing.T, l *Log) (offsets []wire.Offset) {
 }
 
 // loseOldestFiles closes a log, removes its first segments, and opens it again.
-func loseOldestFiles(t *testing.T, l *Log, fs vfs.FS, k *testKeeper, count int) *Log {
+func loseOldestFiles(t *testing.T, l *Log, fs vfs.FS, k *testCheckpointStore, count int) *Log {
 	t.Helper()
 	lost, options := l.currentSegments()[:count], l.Options()
 	err := l.Close()
@@ -81,7 +81,7 @@ func loseOldestFiles(t *testing.T, l *Log, fs vfs.FS, k *testKeeper, count int) 
 	return openListed(t, fs, k, options)
 }
 
-func openListed(t *testing.T, fs vfs.FS, k *testKeeper, o Options) *Log {
+func openListed(t *testing.T, fs vfs.FS, k *testCheckpointStore, o Options) *Log {
 	t.Helper()
 	c := testConfig(fs, k)
 	c.Listed = true
@@ -101,8 +101,8 @@ func refillFrom(l, source *Log) error {
 // The power fails at each step of the copy. The log then has no gap, and the next attempt completes it.
 func TestMissingRecordsAreCopiedBack(t *testing.T) {
 	for seed := range uint64(3) {
-		source := transactionalLog(t, testFS(t), &testKeeper{}, seed)
-		fs, k, random := testFS(t), &testKeeper{}, rand.New(rand.NewPCG(seed, 1))
+		source := transactionalLog(t, testFS(t), &testCheckpointStore{}, seed)
+		fs, k, random := testFS(t), &testCheckpointStore{}, rand.New(rand.NewPCG(seed, 1))
 		type crash struct {
 			fs   *vfs.Mem
 			kept Kept
@@ -138,7 +138,7 @@ func TestMissingRecordsAreCopiedBack(t *testing.T) {
 			t.Errorf("the log has %d segments, want %d", got, want)
 		}
 		for _, c := range crashes {
-			check(openListed(t, c.fs, &testKeeper{c.kept}, refillOptions))
+			check(openListed(t, c.fs, &testCheckpointStore{c.kept}, refillOptions))
 		}
 	}
 }
@@ -146,8 +146,8 @@ func TestMissingRecordsAreCopiedBack(t *testing.T) {
 // The copy has never seen the first records of the transactions that are open at its first file.
 func TestACopyThatBeganLateGetsNoAbortedRecordsBack(t *testing.T) {
 	for seed := range uint64(8) {
-		source := transactionalLog(t, testFS(t), &testKeeper{}, seed)
-		l, _ := testLog(t, testFS(t), &testKeeper{}, refillOptions)
+		source := transactionalLog(t, testFS(t), &testCheckpointStore{}, seed)
+		l, _ := testLog(t, testFS(t), &testCheckpointStore{}, refillOptions)
 		begin := source.currentSegments()[2].Base
 		err := errors.Join(l.TruncateFullyAndStartAt(begin), Receiver{l}.MarkMissing(0))
 		err = errors.Join(err, Receiver{l}.Apply(logcopy.Decision{Kind: logcopy.Continue}, readAll(t, source, begin, source.End(), 1<<20), nil))
@@ -162,8 +162,8 @@ func TestACopyThatBeganLateGetsNoAbortedRecordsBack(t *testing.T) {
 
 func TestOnlyRecordsThatNoReplicaHasAreGivenUp(t *testing.T) {
 	for _, sourceStart := range []wire.Offset{5, 100} { // within a batch, and past the missing records
-		source := transactionalLog(t, testFS(t), &testKeeper{}, 1)
-		fs, k := testFS(t), &testKeeper{}
+		source := transactionalLog(t, testFS(t), &testCheckpointStore{}, 1)
+		fs, k := testFS(t), &testCheckpointStore{}
 		l := loseOldestFiles(t, transactionalLog(t, fs, k, 1), fs, k, 2)
 		if _, err := (Source{l}).Copy(Wanted{From: 0, UpTo: 10, Described: true}, l.End()); !errors.Is(err, ErrMissing) {
 			t.Errorf("a repair of another replica gets %v, want ErrMissing and no claim of a deletion", err)
@@ -180,11 +180,11 @@ func TestOnlyRecordsThatNoReplicaHasAreGivenUp(t *testing.T) {
 }
 
 // keyedLogs returns a compacted log that was cleaned, and a replica of it that was not.
-func keyedLogs(t *testing.T, fs vfs.FS, k *testKeeper) (cleaned, other *Log) {
+func keyedLogs(t *testing.T, fs vfs.FS, k *testCheckpointStore) (cleaned, other *Log) {
 	var logs [2]*Log
 	options := refillOptions
 	options.Compaction = &Compaction{}
-	logs[0], _ = testLog(t, testFS(t), &testKeeper{}, options)
+	logs[0], _ = testLog(t, testFS(t), &testCheckpointStore{}, options)
 	logs[1], _ = testLog(t, fs, k, options)
 	var b batch.Builder
 	for _, l := range logs {
@@ -212,7 +212,7 @@ func cleanAll(t *testing.T, l *Log) {
 
 func TestAHoleInACompactedLogIsNoGap(t *testing.T) {
 	for _, wasCleaned := range []bool{false, true} {
-		fs, k := testFS(t), &testKeeper{}
+		fs, k := testFS(t), &testCheckpointStore{}
 		source, l := keyedLogs(t, fs, k)
 		if wasCleaned {
 			cleanAll(t, l)
@@ -233,7 +233,7 @@ func TestAHoleInACompactedLogIsNoGap(t *testing.T) {
 }
 
 func TestNoLookUpPassesOverAHole(t *testing.T) {
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, refillOptions)
 	var b batch.Builder
 	for i := range wire.Timestamp(100) {
@@ -256,7 +256,7 @@ func TestNoLookUpPassesOverAHole(t *testing.T) {
 }
 
 func TestMissingRecordsOfACompactedLogAreCopiedBack(t *testing.T) {
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	source, l := keyedLogs(t, fs, k)
 	l = loseOldestFiles(t, l, fs, k, 2)
 	to := l.LocalStart()
@@ -273,7 +273,7 @@ func TestMissingRecordsOfACompactedLogAreCopiedBack(t *testing.T) {
 
 // makeHole closes a log, removes two segments in its middle with all their files or cuts one to nothing, and
 // opens it again.
-func makeHole(t *testing.T, l *Log, fs vfs.FS, k *testKeeper, cuts bool) (_ *Log, from, to wire.Offset) {
+func makeHole(t *testing.T, l *Log, fs vfs.FS, k *testCheckpointStore, cuts bool) (_ *Log, from, to wire.Offset) {
 	t.Helper()
 	segments, options := l.currentSegments(), l.Options()
 	err := l.Close()
@@ -294,8 +294,8 @@ func makeHole(t *testing.T, l *Log, fs vfs.FS, k *testKeeper, cuts bool) (_ *Log
 
 func TestAHoleIsNoGapAndIsRefilled(t *testing.T) {
 	for seed := range uint64(8) {
-		source := transactionalLog(t, testFS(t), &testKeeper{}, seed)
-		fs, k := testFS(t), &testKeeper{}
+		source := transactionalLog(t, testFS(t), &testCheckpointStore{}, seed)
+		fs, k := testFS(t), &testCheckpointStore{}
 		l, from, to := makeHole(t, transactionalLog(t, fs, k, seed), fs, k, seed%4 > 1)
 		if seed%2 == 0 {
 			if _, _, err := l.Read(from, 1000, l.End(), true); !errors.Is(err, ErrMissing) {
@@ -310,7 +310,7 @@ func TestAHoleIsNoGapAndIsRefilled(t *testing.T) {
 		if err := refillFrom(l, source); err != nil {
 			t.Fatal(err)
 		}
-		for _, l := range []*Log{l, openListed(t, fs.Crash(rand.New(rand.NewPCG(seed, 2))), &testKeeper{k.kept}, refillOptions)} {
+		for _, l := range []*Log{l, openListed(t, fs.Crash(rand.New(rand.NewPCG(seed, 2))), &testCheckpointStore{k.kept}, refillOptions)} {
 			if !bytes.Equal(readAll(t, l, 0, l.End(), 1<<20), readAll(t, source, 0, source.End(), 1<<20)) {
 				t.Errorf("seed %d: the log differs from its source", seed)
 			}
@@ -323,7 +323,7 @@ func TestAHoleIsNoGapAndIsRefilled(t *testing.T) {
 
 func TestAHoleThatNoReplicaCanFillBringsNoAbortedRecordBack(t *testing.T) {
 	for seed := range uint64(8) {
-		fs, k := testFS(t), &testKeeper{}
+		fs, k := testFS(t), &testCheckpointStore{}
 		l := transactionalLog(t, fs, k, seed)
 		committed := committedBatches(t, l)
 		l, from, to := makeHole(t, l, fs, k, false)

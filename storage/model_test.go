@@ -70,7 +70,7 @@ func (m *model) epochEndOffset(epoch wire.LeaderEpoch) (wire.LeaderEpoch, wire.O
 // model in the same way, and compare them.
 type machine struct {
 	fs     *vfs.Mem
-	keeper *testKeeper
+	keeper *testCheckpointStore
 	log    *Log
 	model
 	epoch    wire.LeaderEpoch // also the epoch of all producers
@@ -338,7 +338,7 @@ func (m *machine) powerCut(t *rapid.T) {
 
 func TestLogAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &machine{fs: vfs.NewMem(), keeper: &testKeeper{}, options: Options{
+		m := &machine{fs: vfs.NewMem(), keeper: &testCheckpointStore{}, options: Options{
 			SegmentBytes: 4500, IndexInterval: rapid.Int32Range(1, 600).Draw(t, "interval"), RetentionAge: Unlimited,
 			ProducerIDExpiration: 1 << 60,
 		}}

@@ -135,7 +135,7 @@ type Config struct {
 	// Kept is what the log directory remembered of this log.
 	Kept Kept
 	// Keeper remembers this log's offsets for the next start. nil: they are not remembered.
-	Keeper Keeper
+	Keeper CheckpointStore
 	// WAL makes appends durable before the log's own files are synced. nil: the log syncs its own
 	// files for each append.
 	WAL *wal.Log
@@ -193,7 +193,7 @@ type Kept struct {
 	LogStart wire.Offset
 	// MayHaveStaleStart means that retention may have deleted segments without storing LogStart.
 	MayHaveStaleStart bool
-	// Noted is the durable offset that [Keeper.Note] was last called with. Records above this
+	// Noted is the durable offset that [CheckpointStore.Note] was last called with. Records above this
 	// offset may have been durable too. 0: none.
 	Noted wire.Offset
 	// Clean means that the log was closed by [Log.Close]. RecoveryPoint is then the log's end.
@@ -205,9 +205,9 @@ type Kept struct {
 	Tier TierMark
 }
 
-// Keeper stores, outside the log's own directory, what the next [Open] gets as [Kept]. Note may be
+// CheckpointStore stores, outside the log's own directory, what the next [Open] gets as [Kept]. Note may be
 // called while another call for the same log runs. Calls of the other methods never overlap.
-type Keeper interface {
+type CheckpointStore interface {
 	// Note stores the durable offset as Kept.Noted. It is called after the durable offset has
 	// risen, though not every time. Note need not sync what it stores.
 	Note(durable wire.Offset)

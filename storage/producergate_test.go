@@ -11,7 +11,7 @@ type fixedGate bool
 func (g fixedGate) AdmitProducer(bool) bool { return bool(g) }
 
 func TestTheGateRefusesOnlyNewProducersAndKeepsTheirOrder(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{})
 	const again = wire.ErrNotEnoughReplicas
 	for i, step := range []struct {
 		gate     fixedGate
@@ -32,7 +32,7 @@ func TestTheGateRefusesOnlyNewProducersAndKeepsTheirOrder(t *testing.T) {
 }
 
 func TestNoBatchOvertakesWhenManyProducersResume(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{})
 	const producers = 1000
 	for id := range wire.ProducerID(producers) {
 		_, code, err := l.AppendAsLeader(Append{Batches: seqBatch(id, 0, 1, 1).encode(), AwaitsEarlierBatches: true})

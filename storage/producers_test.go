@@ -83,7 +83,7 @@ func TestProducerRules(t *testing.T) {
 		"a marker with a higher epoch fences":      {{batch: txnBatch(1, 4, 0)}, {batch: txnMarker(1, 5, "abort", 0)}, {batch: txnBatch(1, 4, 1), wantCode: wire.ErrInvalidProducerEpoch}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l, _ := testLog(t, testFS(t), &testKeeper{}, Options{})
+			l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{})
 			for i, s := range steps {
 				end := l.End()
 				r, code, err := l.AppendAsLeader(Append{Batches: s.batch.encode(), LeaderEpoch: 1, Origin: originOf(s.batch), TransactionVersion: s.markerVersion})
@@ -131,7 +131,7 @@ func checkSameProducers(t *testing.T, l *Log, before []Producer) {
 }
 
 func TestLastStableOffsetIsBelowOpenTransactions(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{})
 	mustAppend(t, l, seqBatch(9, 0, 0, 1)) // offset 0
 	mustAppend(t, l, txnBatch(1, 0, 0))    // 1
 	mustAppend(t, l, txnBatch(2, 0, 0))    // 2
@@ -168,7 +168,7 @@ func TestLastStableOffsetIsBelowOpenTransactions(t *testing.T) {
 }
 
 func TestUnverifiedTransactionIsRefused(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{VerifyTransactions: true})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{VerifyTransactions: true})
 	add := func(b testBatch, g VerificationGuard) wire.ErrorCode {
 		t.Helper()
 		_, code, err := l.AppendAsLeader(Append{Batches: b.encode(), LeaderEpoch: 1, Guard: g, Origin: originOf(b)})
@@ -232,7 +232,7 @@ func TestUnverifiedTransactionIsRefused(t *testing.T) {
 // transaction. If it refused the next batch, a client could change its epoch within a transaction.
 func TestAProducerThatIsKnownOnlyByAMarkerGoesOn(t *testing.T) {
 	for hasEpochForEach, want := range map[bool]wire.ErrorCode{false: wire.ErrNone, true: outOfOrder} {
-		l, _ := testLog(t, testFS(t), &testKeeper{}, Options{VerifyTransactions: true})
+		l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{VerifyTransactions: true})
 		mustAppend(t, l, txnMarker(1, 3, "commit", 0))
 		guard, _ := l.StartVerification(1, 3, 7, hasEpochForEach)
 		if _, code, err := l.AppendAsLeader(Append{Batches: txnBatch(1, 3, 7).encode(), LeaderEpoch: 1, Guard: guard}); code != want || err != nil {
@@ -247,7 +247,7 @@ func TestAProducerThatIsKnownOnlyByAMarkerGoesOn(t *testing.T) {
 // have to search its files for the others.
 func TestFiveBatchesAreKnownAcrossRestarts(t *testing.T) {
 	for _, crash := range []bool{false, true} {
-		fs, k := testFS(t), &testKeeper{}
+		fs, k := testFS(t), &testCheckpointStore{}
 		l, _ := testLog(t, fs, k, Options{})
 		for i := range 7 {
 			mustAppend(t, l, seqBatch(1, 0, wire.Sequence(i), 1))
@@ -283,7 +283,7 @@ func TestFiveBatchesAreKnownAcrossRestarts(t *testing.T) {
 // five deliveries have timed out.
 func TestOldBatchesAreFoundInTheLog(t *testing.T) {
 	for name, o := range map[string]Options{"one segment": {IndexInterval: 200}, "many segments": {IndexInterval: 200, SegmentBytes: 4096}, "no index": {IndexInterval: 1 << 30}} {
-		fs, k := testFS(t), &testKeeper{}
+		fs, k := testFS(t), &testCheckpointStore{}
 		l, _ := testLog(t, fs, k, o)
 		firstOffsets := map[wire.Sequence]wire.Offset{} // by the first sequence of the batch
 		const firstSequence = math.MaxInt32 - 100       // so that the sequences wrap around in the middle of the test
@@ -341,7 +341,7 @@ func TestProducersExpireAfterTheirLastWrite(t *testing.T) {
 		"clean":      (*Log).Close,
 		"killed":     func(l *Log) error { _, err := l.Checkpoint(); l.Abandon(); return err },
 	} {
-		fs, k, now := testFS(t), &testKeeper{}, time.UnixMilli(0).Add(100*day)
+		fs, k, now := testFS(t), &testCheckpointStore{}, time.UnixMilli(0).Add(100*day)
 		var l *Log
 		open := func() {
 			t.Helper()
@@ -392,7 +392,7 @@ func TestProducersExpireAfterTheirLastWrite(t *testing.T) {
 // snapshots were. These snapshots have the producers of records that no longer exist. The next Open
 // must ignore the snapshots.
 func TestAnEmptiedLogKnowsNoProducers(t *testing.T) {
-	mem, k, killed := testFS(t), &testKeeper{}, false
+	mem, k, killed := testFS(t), &testCheckpointStore{}, false
 	fs := vfs.Inject(mem, func(op vfs.Op, name string) error {
 		if killed = killed || op == vfs.OpRemove && strings.HasSuffix(name, format.SnapshotSuffix); killed {
 			return syscall.EIO
@@ -431,7 +431,7 @@ func TestAnEmptiedLogKnowsNoProducers(t *testing.T) {
 // only to this segment must still be known. Otherwise a batch that this producer retries would be
 // appended twice.
 func TestADeletionDuringASyncForgetsNoProducer(t *testing.T) {
-	mem, k := testFS(t), &testKeeper{}
+	mem, k := testFS(t), &testCheckpointStore{}
 	var l *Log
 	var killed atomic.Bool
 	deleted := make(chan struct{})
@@ -472,7 +472,7 @@ func TestADeletionDuringASyncForgetsNoProducer(t *testing.T) {
 // snapshot must not be used any more: it lacks the producer's latest batch.
 func TestNoOldSnapshotIsUsedAfterRetention(t *testing.T) {
 	for _, cut := range []bool{false, true} { // true: a truncation reloads the producers; false: a restart
-		fs, k := testFS(t), &testKeeper{}
+		fs, k := testFS(t), &testCheckpointStore{}
 		// The clock is at 1_000_000 ms, and seqBatch has the timestamp 999_000.
 		o := Options{RetentionAge: 500 * time.Millisecond}
 		l, _ := testLog(t, fs, k, o)
@@ -511,7 +511,7 @@ func TestNoOldSnapshotIsUsedAfterRetention(t *testing.T) {
 // If a snapshot is too large to be read, the log is opened without it, and finds the producers in
 // its batches.
 func TestATooLargeSnapshot(t *testing.T) {
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, Options{})
 	for id := range wire.ProducerID(10) {
 		mustAppend(t, l, seqBatch(id+1, 0, 0, 1))
@@ -538,7 +538,7 @@ func TestNothingWaitsForTheSyncOfAbortedTransactions(t *testing.T) {
 		}
 		return nil
 	})
-	k := &testKeeper{}
+	k := &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, Options{})
 	for i := range wire.Sequence(2) {
 		mustAppend(t, l, txnBatch(1, 0, i))
@@ -584,7 +584,7 @@ func TestNothingWaitsForTheSyncOfAbortedTransactions(t *testing.T) {
 // after that checkpoint.
 func TestACheckpointForgetsNoAbortedTransaction(t *testing.T) {
 	for _, clean := range []bool{true, false} {
-		fs, k, o := testFS(t), &testKeeper{}, Options{IndexInterval: 1}
+		fs, k, o := testFS(t), &testCheckpointStore{}, Options{IndexInterval: 1}
 		l, _ := testLog(t, fs, k, o)
 		for i := range wire.Sequence(3) {
 			mustAppend(t, l, txnBatch(1, 0, i))
@@ -635,7 +635,7 @@ func TestADamagedIndexOfAbortedTransactionsIsRebuilt(t *testing.T) {
 		"entries reordered": func(b []byte) []byte { return append(b[txnEntryBytes:len(b):len(b)], b[:txnEntryBytes]...) },
 	} {
 		for _, withSnapshot := range []bool{true, false} {
-			fs, k := testFS(t), &testKeeper{}
+			fs, k := testFS(t), &testCheckpointStore{}
 			l, _ := testLog(t, fs, k, Options{SegmentBytes: 1024})
 			for i := range wire.Sequence(24) { // the transactions of producer 2 extend over several segments
 				mustAppend(t, l, txnBatch(1, 0, i))

@@ -47,7 +47,7 @@ func (f *readHookFile) ReadAt(p []byte, at int64) (int, error) {
 // next read where to continue. Otherwise that read would begin within a batch.
 func TestALateReaderLeavesNoCursor(t *testing.T) {
 	fs := &readHookFS{testFS(t), func() {}}
-	l, _ := testLog(t, fs, &testKeeper{}, Options{IndexInterval: 1 << 20})
+	l, _ := testLog(t, fs, &testCheckpointStore{}, Options{IndexInterval: 1 << 20})
 	var all []byte
 	add := func(n, size int) {
 		t.Helper()
@@ -87,7 +87,7 @@ func TestALateReaderLeavesNoCursor(t *testing.T) {
 // Left returns exactly how many bytes of the same segment a read left out, and whether later
 // segments have more.
 func TestLeft(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{SegmentBytes: 2000})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{SegmentBytes: 2000})
 	size := int64(len(testBatch{valueBytes: 40}.encode()))
 	perSegment := 2000 / size
 	for range 2 * perSegment {
@@ -121,7 +121,7 @@ func TestLeft(t *testing.T) {
 // must not get OFFSET_OUT_OF_RANGE: it would start again at another offset.
 func TestAReadOfAReplicaThatIsMovedAway(t *testing.T) {
 	fs := testFS(t)
-	l, _ := testLog(t, fs, &testKeeper{}, Options{})
+	l, _ := testLog(t, fs, &testCheckpointStore{}, Options{})
 	mustAppend(t, l, testBatch{valueBytes: 10})
 	if err := l.Sync(); err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestAReadOfAReplicaThatIsMovedAway(t *testing.T) {
 
 // The end of a slice is the offset past its last batch, however the slice was limited.
 func TestEndOfASlice(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{SegmentBytes: 2000})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{SegmentBytes: 2000})
 	for range 20 { // of three records each, in several segments
 		mustAppend(t, l, testBatch{records: 3, valueBytes: 50})
 	}

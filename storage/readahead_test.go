@@ -111,7 +111,7 @@ func TestColdReadsBesideDeletionAndTruncation(t *testing.T) {
 // coldLog returns a synced log of real files with batches of equal size, and its bytes.
 func coldLog(t *testing.T, batches int) (*Log, []byte) {
 	t.Helper()
-	c := testConfig(vfs.Watch(vfs.OS), &testKeeper{}) // after the writes, reads wait for their turn
+	c := testConfig(vfs.Watch(vfs.OS), &testCheckpointStore{}) // after the writes, reads wait for their turn
 	c.Dir = t.TempDir() + "/t-0"
 	l, _, err := Open(c, Options{})
 	if err != nil {

@@ -22,7 +22,7 @@ func abortTransactions(t testing.TB, l *Log, n int) {
 
 // Otherwise the time to read a partition would grow with the square of its size.
 func TestReadCommittedListsOnlyTheTransactionsOfItsRecords(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{})
 	abortTransactions(t, l, 100)
 	slice, aborted, _, err := l.ReadCommitted(50, 1, l.End(), true)
 	defer slice.Release()
@@ -41,7 +41,7 @@ func TestReadCommittedDuringACleaning(t *testing.T) {
 			f()
 		}
 		return nil
-	}), &testKeeper{}, compactedOptions)
+	}), &testCheckpointStore{}, compactedOptions)
 	abortTransactions(t, l, 30)
 	duringRead = func() {
 		for range 2 { // the second cleaning removes the entries
@@ -70,7 +70,7 @@ func BenchmarkReadCommitted(b *testing.B) {
 		n    int
 	}{{"2000", 2000}, {"20000", 20_000}} {
 		b.Run(size.name, func(b *testing.B) {
-			l, _ := testLog(b, testFS(b), &testKeeper{}, Options{})
+			l, _ := testLog(b, testFS(b), &testCheckpointStore{}, Options{})
 			abortTransactions(b, l, size.n)
 			for b.Loop() {
 				readCommittedValues(b, l, 1000)

@@ -34,7 +34,7 @@ func readPastDamage(t *testing.T, l *Log, from wire.Offset, maxBytes int) (batch
 // but those in one short range, which it reports.
 func TestAVerifiedReadReturnsNoDamage(t *testing.T) {
 	fs := testFS(t)
-	l, _ := testLog(t, fs, &testKeeper{}, Options{SegmentBytes: 1024, IndexInterval: 200})
+	l, _ := testLog(t, fs, &testCheckpointStore{}, Options{SegmentBytes: 1024, IndexInterval: 200})
 	fillTransactions(t, l, 2)
 	mustAppend(t, l, testBatch{valueBytes: 5, timestamp: 5000})
 	written, damages := readPastDamage(t, l, 0, 1<<20)
@@ -63,7 +63,7 @@ func TestAVerifiedReadReturnsNoDamage(t *testing.T) {
 // A follower that has a batch gets the later ones, also if the leader's copy of it has a damaged length.
 func TestBatchesBehindADamagedLengthAreRead(t *testing.T) {
 	fs := testFS(t)
-	l, _ := testLog(t, fs, &testKeeper{}, Options{SegmentBytes: 1 << 20, IndexInterval: 4096})
+	l, _ := testLog(t, fs, &testCheckpointStore{}, Options{SegmentBytes: 1 << 20, IndexInterval: 4096})
 	for range 4 + segment.RecentBatches { // whose positions are in memory
 		mustAppend(t, l, testBatch{valueBytes: 5, timestamp: 5000})
 	}

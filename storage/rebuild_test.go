@@ -33,9 +33,9 @@ func TestAFlippedBitNeverChangesRebuiltState(t *testing.T) {
 		{records: 4},
 	}
 	options := Options{IndexInterval: 150}
-	type rebuild func(t *testing.T, fs vfs.FS, k *testKeeper, l *Log, flip func()) (*Log, error)
+	type rebuild func(t *testing.T, fs vfs.FS, k *testCheckpointStore, l *Log, flip func()) (*Log, error)
 	reopenWithout := func(suffixes ...string) rebuild {
-		return func(t *testing.T, fs vfs.FS, k *testKeeper, l *Log, flip func()) (*Log, error) {
+		return func(t *testing.T, fs vfs.FS, k *testCheckpointStore, l *Log, flip func()) (*Log, error) {
 			end := l.End()
 			if err := l.Close(); err != nil {
 				t.Fatal(err)
@@ -60,7 +60,7 @@ func TestAFlippedBitNeverChangesRebuiltState(t *testing.T) {
 		"no indexes":  reopenWithout(segment.IndexSuffix, segment.TxnIndexSuffix),
 	}
 	for _, to := range []wire.Offset{4, 8, 10, 12} {
-		rebuilds[fmt.Sprint("truncate to ", to)] = func(_ *testing.T, _ vfs.FS, _ *testKeeper, l *Log, flip func()) (*Log, error) {
+		rebuilds[fmt.Sprint("truncate to ", to)] = func(_ *testing.T, _ vfs.FS, _ *testCheckpointStore, l *Log, flip func()) (*Log, error) {
 			flip()
 			_, err := l.Truncate(to)
 			return l, err
@@ -70,7 +70,7 @@ func TestAFlippedBitNeverChangesRebuiltState(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			run := func(bit int) (state rebuiltState, isReported bool) {
-				fs, k := testFS(t), &testKeeper{}
+				fs, k := testFS(t), &testCheckpointStore{}
 				l, _ := testLog(t, fs, k, options)
 				for _, b := range batches {
 					mustAppend(t, l, b)

@@ -12,7 +12,7 @@ import (
 // timestamp, which retention and searches by time read there.
 func TestRecoveryCompletesASegmentThatEndsAtTheRecoveryPoint(t *testing.T) {
 	o := Options{IndexInterval: 1000}
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, o)
 	for i := range wire.Timestamp(20) {
 		mustAppend(t, l, testBatch{valueBytes: 50, timestamp: 1000 + i})

@@ -39,9 +39,9 @@ func copyFuncFor(t testing.TB, other *Log) func(Wanted) (Copied, error) {
 }
 
 // followerOf returns a log in memory with the same records as l.
-func followerOf(t testing.TB, l *Log, o Options) (*Log, *vfs.Mem, *testKeeper) {
+func followerOf(t testing.TB, l *Log, o Options) (*Log, *vfs.Mem, *testCheckpointStore) {
 	t.Helper()
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	f, _ := testLog(t, fs, k, o)
 	for rest := readAll(t, l, 0, l.End(), 1<<20); len(rest) > 0; {
 		h := batch.Header(rest)
@@ -63,7 +63,7 @@ func followerOf(t testing.TB, l *Log, o Options) (*Log, *vfs.Mem, *testKeeper) {
 // Repair only seals it. A call after the next checkpoint replaces it.
 func TestADamagedSegmentIsReplaced(t *testing.T) {
 	o := Options{SegmentBytes: 1024, IndexInterval: 100}
-	other, _ := testLog(t, testFS(t), &testKeeper{}, o)
+	other, _ := testLog(t, testFS(t), &testCheckpointStore{}, o)
 	fillTransactions(t, other, 4)
 	mustAppend(t, other, testBatch{valueBytes: 50, timestamp: 5000})
 	want := readAll(t, other, 0, other.End(), 1<<20)
@@ -117,7 +117,7 @@ func TestADamagedSegmentIsReplaced(t *testing.T) {
 // segment stays.
 func TestUnfitRecordsReplaceNothing(t *testing.T) {
 	o := Options{SegmentBytes: 1024}
-	other, _ := testLog(t, testFS(t), &testKeeper{}, o)
+	other, _ := testLog(t, testFS(t), &testCheckpointStore{}, o)
 	fillSegments(t, other, 4)
 	l, _, _ := followerOf(t, other, o)
 	s := l.currentSegments()[1]
@@ -161,7 +161,7 @@ func TestUnfitRecordsReplaceNothing(t *testing.T) {
 // segment or the new one, and the rest of the log is as it was.
 func TestPowerCutsDuringARepair(t *testing.T) {
 	o := Options{SegmentBytes: 1024, IndexInterval: 100}
-	other, _ := testLog(t, testFS(t), &testKeeper{}, o)
+	other, _ := testLog(t, testFS(t), &testCheckpointStore{}, o)
 	fillTransactions(t, other, 4)
 	want := readAll(t, other, 0, other.End(), 1<<20)
 	points := 0

@@ -13,7 +13,7 @@ func TestRepairDeletesWhatTheOtherReplicaHasDeleted(t *testing.T) {
 		isWhole, keepsOld bool
 	}{"a part of the segment": {}, "the whole segment": {isWhole: true}, "a log without retention": {keepsOld: true}} {
 		o := Options{SegmentBytes: 1024, SharedRemoval: true, KeepOld: c.keepsOld}
-		other, _ := testLog(t, testFS(t), &testKeeper{}, o)
+		other, _ := testLog(t, testFS(t), &testCheckpointStore{}, o)
 		fillSegments(t, other, 4)
 		l, fs, _ := followerOf(t, other, o)
 		s := l.currentSegments()[1]

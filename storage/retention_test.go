@@ -12,7 +12,7 @@ import (
 // it while producers write to the log.
 func TestASegmentWithoutTimestampsRollsByAge(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
-	c := testConfig(testFS(t), &testKeeper{})
+	c := testConfig(testFS(t), &testCheckpointStore{})
 	c.Now = func() time.Time { return now }
 	l, _, err := Open(c, Options{SegmentAge: time.Hour})
 	if err != nil {

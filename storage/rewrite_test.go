@@ -69,7 +69,7 @@ func fillSegments(t testing.TB, l *Log, segments int) {
 // After a rewrite, readers find the new segment, also after the log was opened again. A reader that
 // found the old segments before the rewrite can still read them.
 func TestASegmentReplacesOthers(t *testing.T) {
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, Options{SegmentBytes: 1024})
 	fillSegments(t, l, 6)
 	if _, err := l.Checkpoint(); err != nil {
@@ -148,7 +148,7 @@ func TestARewriteOfChangedSegmentsIsDropped(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l, _ := testLog(t, testFS(t), &testKeeper{}, Options{SegmentBytes: 1024})
+			l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{SegmentBytes: 1024})
 			fillSegments(t, l, 6)
 			if _, err := l.Checkpoint(); err != nil {
 				t.Fatal(err)
@@ -180,7 +180,7 @@ func TestPowerCutsDuringARewrite(t *testing.T) {
 	for seed := range uint64(6) {
 		for at := 0; ; at++ {
 			random := rand.New(rand.NewPCG(seed, uint64(at)))
-			mem, k := testFS(t), &testKeeper{}
+			mem, k := testFS(t), &testCheckpointStore{}
 			operations, isCounting := 0, false
 			crash := errors.New("power cut")
 			fs := vfs.Inject(mem, func(vfs.Op, string) error {

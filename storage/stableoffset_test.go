@@ -4,7 +4,7 @@ import "testing"
 
 // Kafka 4.4 answers ListOffsets for read_committed with the start of the log in this case.
 func TestTheLastStableOffsetIsNotBelowTheStart(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testKeeper{}, Options{})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{})
 	mustAppend(t, l, testBatch{idPlusOne: 1, transactional: true})
 	for range 3 {
 		mustAppend(t, l, testBatch{})

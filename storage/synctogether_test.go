@@ -11,7 +11,7 @@ import (
 )
 
 // logsFor opens one log for each keeper, all in one file system.
-func logsFor(t *testing.T, fs vfs.FS, keepers []*testKeeper) []*Log {
+func logsFor(t *testing.T, fs vfs.FS, keepers []*testCheckpointStore) []*Log {
 	t.Helper()
 	logs := make([]*Log, len(keepers))
 	for i, k := range keepers {
@@ -29,7 +29,7 @@ func logsFor(t *testing.T, fs vfs.FS, keepers []*testKeeper) []*Log {
 // records, and those of a log that has new segments too. SyncTogether calls syncAll only once.
 func TestSyncTogether(t *testing.T) {
 	fs := testFS(t)
-	keepers := []*testKeeper{{}, {}, {}}
+	keepers := []*testCheckpointStore{{}, {}, {}}
 	logs := logsFor(t, fs, keepers)
 	for _, l := range logs {
 		mustAppend(t, l, testBatch{valueBytes: 10})
@@ -76,7 +76,7 @@ func TestSyncTogether(t *testing.T) {
 // If syncAll fails, the logs that had unsynced records are closed, because these records may never
 // reach the disk.
 func TestSyncTogetherFails(t *testing.T) {
-	logs := logsFor(t, testFS(t), []*testKeeper{{}, {}})
+	logs := logsFor(t, testFS(t), []*testCheckpointStore{{}, {}})
 	for _, l := range logs {
 		mustAppend(t, l, testBatch{})
 		if err := l.Sync(); err != nil {

@@ -79,7 +79,7 @@ func flipBit(t testing.TB, fs vfs.FS, name string, bit int) {
 // Every single flipped bit in a .log file is found, also in the fields that the checksum does not
 // cover, and in the active segment. The range that is returned contains the damaged batch.
 func TestEveryFlippedBitOfALogIsFound(t *testing.T) {
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, Options{SegmentBytes: 1024, IndexInterval: 100})
 	fillTransactions(t, l, 3)
 	mustAppend(t, l, testBatch{valueBytes: 50, timestamp: 5000})
@@ -119,7 +119,7 @@ func TestEveryFlippedBitOfALogIsFound(t *testing.T) {
 
 // Every single flipped bit in an index file is found, and the file is written again as it was.
 func TestEveryFlippedBitOfAnIndexIsRepaired(t *testing.T) {
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	options := Options{SegmentBytes: 1024, IndexInterval: 100}
 	l, _ := testLog(t, fs, k, options)
 	fillTransactions(t, l, 3)
@@ -192,7 +192,7 @@ func TestLostAndUnreadableSegmentsAreDamage(t *testing.T) {
 					return syscall.EIO
 				}
 				return nil
-			}), &testKeeper{}, Options{SegmentBytes: 1024})
+			}), &testCheckpointStore{}, Options{SegmentBytes: 1024})
 			fillSegments(t, l, 4)
 			if _, err := l.Checkpoint(); err != nil {
 				t.Fatal(err)
@@ -240,7 +240,7 @@ func TestACompactedLogIsSound(t *testing.T) {
 // If the index of aborted transactions is missing, the check of a segment writes it again, also in
 // a compacted log. Without it, consumers would get the records of these transactions.
 func TestAMissingIndexOfAbortedTransactionsIsWritten(t *testing.T) {
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	o := Options{SegmentBytes: 1024, Compaction: &Compaction{}}
 	l, _ := testLog(t, fs, k, o)
 	for i := range wire.Sequence(24) {

@@ -42,7 +42,7 @@ func serve(t *testing.T, l *Log, from wire.Offset, maxBytes int) (served []byte,
 func TestNoFlippedBitIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := testFS(t)
-		l, _ := testLog(t, fs, &testKeeper{}, Options{SegmentBytes: 1024, IndexInterval: 300})
+		l, _ := testLog(t, fs, &testCheckpointStore{}, Options{SegmentBytes: 1024, IndexInterval: 300})
 		defer l.Abandon()
 		// With 128 bytes, a flipped bit of the length leads to the header of a later batch.
 		content := testBatch{records: 3, valueBytes: 15}.encode()
@@ -87,7 +87,7 @@ func TestNoFlippedBitIsServed(t *testing.T) {
 func TestTheBatchesBeforeAndBehindACorruptOneAreServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := testFS(t)
-		l, _ := testLog(t, fs, &testKeeper{}, Options{})
+		l, _ := testLog(t, fs, &testCheckpointStore{}, Options{})
 		defer l.Abandon()
 		for range 3 {
 			mustAppend(t, l, testBatch{valueBytes: 600 << 10}) // larger than the buffer
@@ -132,7 +132,7 @@ func TestFreshBatchesAreNotReadForVerification(t *testing.T) {
 				reads++
 			}
 			return nil
-		}), &testKeeper{}, Options{})
+		}), &testCheckpointStore{}, Options{})
 		defer l.Abandon()
 		isRead := func(from wire.Offset) bool {
 			slice, _, _ := l.Read(from, 1<<20, l.End(), true)

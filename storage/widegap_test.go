@@ -40,7 +40,7 @@ func TestRecoveryKeepsTheRecordsAfterAWideGap(t *testing.T) {
 		{0, 1, 1 << 33, 1<<33 + 1, 1 << 40},
 		{0, 1, 1 << 30, 1<<30 + 1<<31 - 2},
 	} {
-		fs, k := testFS(t), &testKeeper{}
+		fs, k := testFS(t), &testCheckpointStore{}
 		l, _ := testLog(t, fs, k, Options{})
 		want := sparseBatches(source, offsets)
 		first := len(want) / len(offsets) * 2
@@ -69,7 +69,7 @@ func TestAPowerLossLeavesABeginningOfASparseLog(t *testing.T) {
 			gaps := []wire.Offset{1, 1, 1 << 30, 1<<31 - 2, 1 << 31, 1 << 33}
 			offsets = append(offsets, offsets[len(offsets)-1]+gaps[random.IntN(len(gaps))])
 		}
-		fs, k := testFS(t), &testKeeper{}
+		fs, k := testFS(t), &testCheckpointStore{}
 		l, _ := testLog(t, fs, k, Options{})
 		want := sparseBatches(source, offsets)
 		size := len(want) / len(offsets)
@@ -93,7 +93,7 @@ func TestAPowerLossLeavesABeginningOfASparseLog(t *testing.T) {
 func TestAReadWithinAWideGapReturnsTheNextBatch(t *testing.T) {
 	source := &logcopy.Description{Epochs: []wire.EpochStart{{Epoch: 1, Start: 0}}}
 	offsets := []wire.Offset{0, 1, 2, 1 << 33}
-	fs, k := testFS(t), &testKeeper{}
+	fs, k := testFS(t), &testCheckpointStore{}
 	l, _ := testLog(t, fs, k, Options{})
 	all := sparseBatches(source, offsets)
 	mustReceive(t, l, all, source)
@@ -121,8 +121,8 @@ func TestRecoveryTrustsAWideGapOnlyWithProof(t *testing.T) {
 	const afterGap = 1 << 33
 	all := sparseBatches(source, []wire.Offset{0, 1, 2, afterGap})
 	size := len(all) / 4
-	olderRelease := func(beforeGap []byte) func(vfs.FS, *testKeeper) {
-		return func(fs vfs.FS, k *testKeeper) {
+	olderRelease := func(beforeGap []byte) func(vfs.FS, *testCheckpointStore) {
+		return func(fs vfs.FS, k *testCheckpointStore) {
 			l, _ := testLog(t, fs, k, Options{})
 			mustReceive(t, l, beforeGap, source)
 			if err := errors.Join(l.Sync(), vfs.WriteFile(fs, segment.Path(l.config.Dir, afterGap)+segment.LogSuffix, all[3*size:])); err != nil {
@@ -130,7 +130,7 @@ func TestRecoveryTrustsAWideGapOnlyWithProof(t *testing.T) {
 			}
 		}
 	}
-	thisRelease := func(fs vfs.FS, k *testKeeper) {
+	thisRelease := func(fs vfs.FS, k *testCheckpointStore) {
 		l, _ := testLog(t, fs, k, Options{})
 		mustReceive(t, l, all, source)
 		if err := l.Sync(); err != nil {
@@ -138,7 +138,7 @@ func TestRecoveryTrustsAWideGapOnlyWithProof(t *testing.T) {
 		}
 	}
 	for name, test := range map[string]struct {
-		write func(vfs.FS, *testKeeper)
+		write func(vfs.FS, *testCheckpointStore)
 		noted wire.Offset
 		want  []byte
 	}{
@@ -146,7 +146,7 @@ func TestRecoveryTrustsAWideGapOnlyWithProof(t *testing.T) {
 		"synced by an older release":            {olderRelease(all[:3*size]), afterGap + 1, all},
 		"synced, and the note of that was lost": {thisRelease, 0, all},
 	} {
-		fs, k := testFS(t), &testKeeper{}
+		fs, k := testFS(t), &testCheckpointStore{}
 		test.write(fs, k)
 		k.kept.Noted = test.noted
 		l, _ := testLog(t, fs.Copy(), k, Options{})

@@ -95,11 +95,11 @@ type Disk struct {
 type replica struct {
 	*entry
 	log           *storage.Log
-	keeper        *keeper     // writes the replica's slot in the offsets file
-	dirty         atomic.Bool // changed since the last checkpoint, and so in maintainer.mu.dirty
-	recoveryPoint wire.Offset // as of the last checkpoint; guarded by Disk.mu until Close
-	timesLowered  int         // that of the checkpointResult with recoveryPoint; -1: there was none. Guarded by Disk.mu
-	maintenanceAt time.Time   // when maintainLog is due for the replica; zero: not scheduled. Guarded by maintainer.mu
+	keeper        *checkpointStore // writes the replica's slot in the offsets file
+	dirty         atomic.Bool      // changed since the last checkpoint, and so in maintainer.mu.dirty
+	recoveryPoint wire.Offset      // as of the last checkpoint; guarded by Disk.mu until Close
+	timesLowered  int              // that of the checkpointResult with recoveryPoint; -1: there was none. Guarded by Disk.mu
+	maintenanceAt time.Time        // when maintainLog is due for the replica; zero: not scheduled. Guarded by maintainer.mu
 }
 
 // UUID returns the directory's own id.

@@ -127,9 +127,9 @@ func (d *Disk) syncNotes(stopping <-chan struct{}) {
 	}
 }
 
-// keeper stores the offsets that a log needs after a restart. It writes them to the replica's slot
+// checkpointStore stores the offsets that a log needs after a restart. It writes them to the replica's slot
 // in the offsets file.
-type keeper struct {
+type checkpointStore struct {
 	d     *Disk
 	entry *entry
 
@@ -141,9 +141,9 @@ type keeper struct {
 	storedPoint wire.Offset
 }
 
-// Note implements [storage.Keeper]. It writes the durable offset and the high watermark, without a
+// Note implements [storage.CheckpointStore]. It writes the durable offset and the high watermark, without a
 // sync.
-func (k *keeper) Note(durable wire.Offset) {
+func (k *checkpointStore) Note(durable wire.Offset) {
 	watermark := wire.Offset(0)
 	if k.d.options.HighWatermark != nil {
 		watermark = k.d.options.HighWatermark(k.entry.Key())
@@ -162,7 +162,7 @@ func (k *keeper) Note(durable wire.Offset) {
 }
 
 // writeLocked writes the slot, unless the replica was removed.
-func (k *keeper) writeLocked() error {
+func (k *checkpointStore) writeLocked() error {
 	if k.isRemoved {
 		return nil
 	}
@@ -172,7 +172,7 @@ func (k *keeper) writeLocked() error {
 // stopWrites makes all later writes do nothing. It must be called before the manifest gives the
 // slot to another replica. The log is closed by then, but a checkpoint that includes it may still
 // be running.
-func (k *keeper) stopWrites() {
+func (k *checkpointStore) stopWrites() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.isRemoved = true
@@ -181,7 +181,7 @@ func (k *keeper) stopWrites() {
 // writeDurably writes the slot and syncs the file. If the sync fails, the kernel may have dropped
 // the data of other replicas too, and the next sync would succeed although that data is lost. So a
 // failed sync takes the directory offline.
-func (k *keeper) writeDurably() error {
+func (k *checkpointStore) writeDurably() error {
 	if err := k.writeLocked(); err != nil {
 		return err
 	}
@@ -192,9 +192,9 @@ func (k *keeper) writeDurably() error {
 	return err
 }
 
-// LowerTo implements [storage.Keeper]. Before a truncation it lowers the offsets in the slot,
+// LowerTo implements [storage.CheckpointStore]. Before a truncation it lowers the offsets in the slot,
 // durably.
-func (k *keeper) LowerTo(offset wire.Offset) error {
+func (k *checkpointStore) LowerTo(offset wire.Offset) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.data.Durable, k.data.Limit = min(k.data.Durable, offset), min(k.data.Limit, offset)
@@ -206,7 +206,7 @@ func (k *keeper) LowerTo(offset wire.Offset) error {
 
 // limitWatermark lowers the stored watermark to the end of a log that has lost committed records, as
 // is possible with durability=replicated. Otherwise it would vouch for the next records there.
-func (k *keeper) limitWatermark(end wire.Offset) error {
+func (k *checkpointStore) limitWatermark(end wire.Offset) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.data.Watermark <= end {
@@ -216,8 +216,8 @@ func (k *keeper) limitWatermark(end wire.Offset) error {
 	return k.writeDurably()
 }
 
-// Start implements [storage.Keeper]. It stores the start offset of the log, durably.
-func (k *keeper) Start(offset wire.Offset) error {
+// Start implements [storage.CheckpointStore]. It stores the start offset of the log, durably.
+func (k *checkpointStore) Start(offset wire.Offset) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.data.Start = offset
@@ -230,7 +230,7 @@ func (k *keeper) Start(offset wire.Offset) error {
 
 // keepTierMark is KeepTierMark of [storage.Config]. A mark is set without a sync, since all tiers of a
 // disk may get theirs at once, and the next start sets one that a power cut has lost.
-func (k *keeper) keepTierMark(m storage.TierMark) error {
+func (k *checkpointStore) keepTierMark(m storage.TierMark) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.data.HasTier, k.data.TierStart = m.IsSet, m.Start
@@ -240,13 +240,13 @@ func (k *keeper) keepTierMark(m storage.TierMark) error {
 	return k.writeDurably()
 }
 
-// Begin implements [storage.Keeper]. It writes to the manifest, durably, that the log has files.
-func (k *keeper) Begin() error {
+// Begin implements [storage.CheckpointStore]. It writes to the manifest, durably, that the log has files.
+func (k *checkpointStore) Begin() error {
 	return k.d.changeManifest([]string{format.StartedText(k.entry.Key())}, func() { k.entry.hadFiles = true })
 }
 
 // watermark returns the high watermark that was last written.
-func (k *keeper) watermark() wire.Offset {
+func (k *checkpointStore) watermark() wire.Offset {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.data.Watermark
@@ -258,7 +258,7 @@ func (k *keeper) watermark() wire.Offset {
 // takes the recovery point, and passes the result as the parameter callsBefore.
 //
 // clearLimit does not sync the file. It returns true if it has written to it.
-func (k *keeper) clearLimit(callsBefore int) bool {
+func (k *checkpointStore) clearLimit(callsBefore int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.data.Limit == format.NoLimit || k.callsOfLowerTo != callsBefore {
@@ -273,7 +273,7 @@ func (k *keeper) clearLimit(callsBefore int) bool {
 
 // noteStoredPoint is called when a recovery point is durable in the checkpoint file, and so is the
 // removal of the limit. The parameter callsBefore is that of clearLimit.
-func (k *keeper) noteStoredPoint(point wire.Offset, callsBefore int) {
+func (k *checkpointStore) noteStoredPoint(point wire.Offset, callsBefore int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.callsOfLowerTo == callsBefore {
@@ -282,14 +282,14 @@ func (k *keeper) noteStoredPoint(point wire.Offset, callsBefore int) {
 }
 
 // storedRecoveryPoint returns the lowest recovery point that the log can have after a power cut.
-func (k *keeper) storedRecoveryPoint() wire.Offset {
+func (k *checkpointStore) storedRecoveryPoint() wire.Offset {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.storedPoint
 }
 
 // timesLowered returns how often LowerTo was called.
-func (k *keeper) timesLowered() int {
+func (k *checkpointStore) timesLowered() int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.callsOfLowerTo

@@ -321,7 +321,7 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 	}
 	point, known := d.recoveryPoints[e.DirName()]
 	first := min(point, slot.Limit)
-	r := &replica{entry: e, keeper: &keeper{d: d, entry: e, data: slot, storedPoint: first}, recoveryPoint: first, timesLowered: -1}
+	r := &replica{entry: e, keeper: &checkpointStore{d: d, entry: e, data: slot, storedPoint: first}, recoveryPoint: first, timesLowered: -1}
 	config := storage.Config{
 		FS: d.logFS, Dir: d.options.Dir + "/" + e.DirName(), TopicID: e.TopicID, Partition: e.Partition, Listed: listed, Files: d.files,
 		Kept: storage.Kept{
