@@ -13,7 +13,7 @@
 //   - broker.go: register, fence and unfence brokers; assign producer ids;
 //   - electionrules.go: which replicas of a partition are eligible, and which one leads;
 //   - transfer.go: replace a running leader without losing records; transferwatch.go: its timeout;
-//   - mininsync.go: how many replicas must be in sync; heirs.go: who stays eligible after a power cut;
+//   - mininsync.go: how many replicas must be in sync; remainingisr.go: who stays eligible after a power cut;
 //   - compare.go: elect an eligible replica by the logs; cuts.go: may a follower cut its log?
 //   - alterpartition.go: change ISRs, as partition leaders request;
 //   - leaderless.go: elections by request, and elections for partitions that have lost all eligible

@@ -58,7 +58,7 @@
 //   - a broker is far slower than the others: the controller sets it aside (slow.go). If that is its own
 //     broker, or if no change of the metadata ends, it hands over to a sound voter (resignation.go);
 //   - a broker leaves an ISR whose other members do not answer, as after a power cut: all of them stay
-//     eligible (heirs.go);
+//     eligible (remainingisr.go);
 //   - a node returns from an older copy of its disk: the logs are compared before an eligible replica
 //     leads (eligible.go), and again when a follower is to cut committed records (cuts.go);
 //   - a node returns with an empty directory: it is a new broker, and the successor of the one that had
