@@ -17,8 +17,8 @@ type Content struct {
 	Protection datadir.LastStart `json:"protection"` // of the controller's node
 	Records    []metadata.Record `json:"-"`          // see [control.PortableRecords]
 
-	Heritage     heritage `json:"heritage,omitzero"`
-	NodeSettings []string `json:"nodeSettings,omitempty"` // see nodeSettingNames
+	Heritage     takeoverState `json:"heritage,omitzero"`
+	NodeSettings []string      `json:"nodeSettings,omitempty"` // see nodeSettingNames
 }
 
 func (c *Content) encode() []byte {

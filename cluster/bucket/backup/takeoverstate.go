@@ -8,16 +8,16 @@ import (
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
-// heritage is what a point has for a cluster that takes its backup over. It is empty below [metadata.LevelOfKeptTiers].
-type heritage struct {
+// takeoverState is what a point has for a cluster that takes its backup over. It is empty below [metadata.LevelOfKeptTiers].
+type takeoverState struct {
 	Window time.Duration `json:"window,omitempty"`
 	// Deleted has the topics that can be undeleted. Those without a point have their rows in this one.
 	Deleted []*deletion `json:"deleted,omitempty"`
 }
 
-func (a *attempt) heritage() (heritage, error) {
+func (a *attempt) heritage() (takeoverState, error) {
 	if a.image.Level() < metadata.LevelOfKeptTiers {
-		return heritage{}, nil
+		return takeoverState{}, nil
 	}
 	deleted, err := readDeletions(a.image)
 	for i, d := range deleted {
@@ -30,11 +30,11 @@ func (a *attempt) heritage() (heritage, error) {
 			d.IsStale, d.IsNameReused = true, true // the restore then trusts nothing that needs the opposite
 		}
 	}
-	return heritage{Window: a.keptWindow, Deleted: deleted}, err
+	return takeoverState{Window: a.keptWindow, Deleted: deleted}, err
 }
 
 // takeOverRecords returns the notes with which a cluster that was restored from a point goes on with its backup.
-func (h heritage) takeOverRecords(m *metadata.Image, restore restoreNote, p *bucket.Point) []metadata.Record {
+func (h takeoverState) takeOverRecords(m *metadata.Image, restore restoreNote, p *bucket.Point) []metadata.Record {
 	window := h.Window
 	if window == 0 && len(p.Marks) == 0 {
 		// The point does not name its window. The age of the oldest kept point is the best hint.
