@@ -237,13 +237,13 @@ func (s search) wantedEssence() (hash string, err error) {
 	return hash, err
 }
 
-type essenceKey struct {
+type canonicalKey struct {
 	id           int32
 	isNormalized bool
 }
 
 func (s search) storedEssence(id int32) (hash string, _ error) {
-	key := essenceKey{id, s.wanted.isNormalized}
+	key := canonicalKey{id, s.wanted.isNormalized}
 	if hash, ok := s.s.essences.get(key); ok {
 		return hash, nil
 	}

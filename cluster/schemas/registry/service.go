@@ -57,7 +57,7 @@ type Service struct {
 	opts     Options
 	parsing  *semaphore.Weighted // bounds the parsers and checks that run at once, and so their memory
 	parsed   *cache[int32, schema.Schema]
-	essences *cache[essenceKey, string]
+	essences *cache[canonicalKey, string]
 	known    *cache[schemaName, *knownSchema]
 	removals atomic.Pointer[removalCount] // not nil if known has entries
 	verdicts validation
@@ -87,7 +87,7 @@ func New(o Options) *Service {
 	return &Service{
 		opts: o, start: time.Now().Add(-time.Second), parsing: semaphore.NewWeighted(parallelParsers), verdicts: newValidation(),
 		parsed: newCache[int32, schema.Schema](parsedCacheBytes), known: newCache[schemaName, *knownSchema](knownCacheBytes),
-		essences: newCache[essenceKey, string](essenceCacheBytes),
+		essences: newCache[canonicalKey, string](essenceCacheBytes),
 	}
 }
 
