@@ -21,8 +21,8 @@ func (l *Supervisor) watchVitals(ctx context.Context) {
 	defer l.slowBrokers.Store(nil)
 	c := collector{ask: l.opts.Vitals, answers: map[incarnation]vitalsAnswer{}}
 	defer c.calls.Wait()
-	var triage control.Triage
-	var last control.TriageResult
+	var triage control.OutlierDetector
+	var last control.OutlierResult
 	for {
 		m := l.opts.Quorum.Image()
 		if m.Level() >= metadata.LevelOfVitals {
@@ -44,7 +44,7 @@ func (l *Supervisor) watchVitals(ctx context.Context) {
 }
 
 // treat carries out a result. After a failure, the next round tries again.
-func (l *Supervisor) treat(ctx context.Context, m *metadata.Image, r control.TriageResult) {
+func (l *Supervisor) treat(ctx context.Context, m *metadata.Image, r control.OutlierResult) {
 	due := slices.DeleteFunc(slices.Clone(r.Slow), func(s control.SlowBroker) bool { return s.Exemption != "" })
 	if self := m.BrokerByDirectory(l.opts.Self); self != nil {
 		isDue := slices.ContainsFunc(due, func(s control.SlowBroker) bool { return s.Broker == self.Broker })

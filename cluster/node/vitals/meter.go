@@ -1,5 +1,5 @@
 // Package vitals measures how fast a node is: its process, its disks, and its link to the next
-// broker. The controller compares the results of all brokers ([control.Triage]). Each node keeps its
+// broker. The controller compares the results of all brokers ([control.OutlierDetector]). Each node keeps its
 // own last seconds, so a new controller can judge at once.
 //
 // Nothing here is on the path of a request. The disks are measured by the writes and syncs that they do

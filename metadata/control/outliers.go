@@ -46,8 +46,8 @@ type SlowBroker struct {
 	Exemption Exemption     // "": it is to be set aside
 }
 
-// TriageResult says what the controller is to do.
-type TriageResult struct {
+// OutlierResult says what the controller is to do.
+type OutlierResult struct {
 	Slow    []SlowBroker
 	Returns []wire.BrokerID // brokers that are set aside, and are to return
 	// Rejoins has the brokers that are to rejoin the ISRs, and still wait to lead.
@@ -63,14 +63,14 @@ type TriageResult struct {
 	WantsSyncs bool
 }
 
-// Triage decides which brokers are set aside for being slow, and when they return. It has no clock,
+// OutlierDetector decides which brokers are set aside for being slow, and when they return. It has no clock,
 // and only remembers its earlier inputs. Each term of a controller begins with the zero value.
-type Triage struct {
-	brokers map[wire.BrokerID]*patient
+type OutlierDetector struct {
+	brokers map[wire.BrokerID]*brokerHistory
 }
 
-// patient is what a Triage remembers of a broker. A zero time stands for "not so".
-type patient struct {
+// brokerHistory is what a Triage remembers of a broker. A zero time stands for "not so".
+type brokerHistory struct {
 	slowSince    time.Time
 	hasInherited bool
 
@@ -83,7 +83,7 @@ type patient struct {
 }
 
 // Judge is called with each round of vitals. They must be those of live brokers only.
-func (t *Triage) Judge(now time.Time, m *metadata.Image, all AllVitals, isEnabled bool) (r TriageResult) {
+func (t *OutlierDetector) Judge(now time.Time, m *metadata.Image, all AllVitals, isEnabled bool) (r OutlierResult) {
 	t.follow(now, m)
 	r.KeptUp = map[wire.BrokerID]time.Duration{}
 	var recovering []wire.BrokerID // demoted brokers that can make room for a slow one
@@ -154,21 +154,21 @@ func (t *Triage) Judge(now time.Time, m *metadata.Image, all AllVitals, isEnable
 }
 
 // follow adopts the brokers and their notes.
-func (t *Triage) follow(now time.Time, m *metadata.Image) {
-	next := map[wire.BrokerID]*patient{}
+func (t *OutlierDetector) follow(now time.Time, m *metadata.Image) {
+	next := map[wire.BrokerID]*brokerHistory{}
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		p := t.brokers[b.Broker]
 		if p == nil {
-			p = &patient{returnedAt: now}
+			p = &brokerHistory{returnedAt: now}
 		}
 		note, reason := demotionOf(m, b.Broker)
 		switch {
 		case reason != "" && t.brokers == nil: // an earlier controller has written the note, at an unknown time
-			p = &patient{asideSince: now.Add(-inheritWindow), keptUp: note.keptUp()}
+			p = &brokerHistory{asideSince: now.Add(-inheritWindow), keptUp: note.keptUp()}
 		case reason != "" && p.reason == "", reason == FarSlower && p.reason == OnProbation:
-			p = &patient{asideSince: now}
+			p = &brokerHistory{asideSince: now}
 		case reason == "" && p.reason != "":
-			p = &patient{returnedAt: now}
+			p = &brokerHistory{returnedAt: now}
 		}
 		p.note, p.reason = note, reason
 		next[b.Broker] = p
@@ -178,7 +178,7 @@ func (t *Triage) follow(now time.Time, m *metadata.Image) {
 }
 
 // examine adds a broker that is not set aside as a slow one to r.Slow or r.Sound, unless it is between the two.
-func (t *Triage) examine(now time.Time, id wire.BrokerID, all AllVitals, r *TriageResult) {
+func (t *OutlierDetector) examine(now time.Time, id wire.BrokerID, all AllVitals, r *OutlierResult) {
 	p := t.brokers[id]
 	if _, hasAnswered := all[id]; !hasAnswered {
 		return
@@ -199,7 +199,7 @@ func (t *Triage) examine(now time.Time, id wire.BrokerID, all AllVitals, r *Tria
 }
 
 // wasJustRelieved reports whether a broker was just set aside for a cause, and is rid of it since.
-func (t *Triage) wasJustRelieved(now time.Time, all AllVitals, cause SlowCause) bool {
+func (t *OutlierDetector) wasJustRelieved(now time.Time, all AllVitals, cause SlowCause) bool {
 	for id, p := range t.brokers {
 		if p.asideSince.IsZero() || now.Sub(p.asideSince) >= inheritWindow || p.note.Cause != cause {
 			continue
@@ -213,7 +213,7 @@ func (t *Triage) wasJustRelieved(now time.Time, all AllVitals, cause SlowCause) 
 
 // noteRecovery reports whether a demoted broker is seen not to be slow, and counts that time. Only what
 // would demote a broker restarts the count. Silence proves nothing, so it only stops it.
-func (p *patient) noteRecovery(now time.Time, id wire.BrokerID, all AllVitals) (passes bool) {
+func (p *brokerHistory) noteRecovery(now time.Time, id wire.BrokerID, all AllVitals) (passes bool) {
 	slowness, isSlow := all.slowness(id)
 	if isSlow && !all.isBusiest(id, slowness.Cause) {
 		p.keptUp = 0
@@ -229,12 +229,12 @@ func (p *patient) noteRecovery(now time.Time, id wire.BrokerID, all AllVitals) (
 	return true
 }
 
-func (p *patient) isNoteOutdated() bool {
+func (p *brokerHistory) isNoteOutdated() bool {
 	noted := p.note.keptUp()
 	return p.keptUp < noted || p.keptUp >= noted+keptUpStep
 }
 
-func (p *patient) probation(b *metadata.BrokerInfo) time.Duration {
+func (p *brokerHistory) probation(b *metadata.BrokerInfo) time.Duration {
 	if b.Epoch != p.note.Epoch {
 		return restartProbation
 	}

@@ -27,7 +27,7 @@ func vitalsWith(count int, change func(v []Vitals)) AllVitals {
 	return all
 }
 
-func describeSlow(r TriageResult) (text string) {
+func describeSlow(r OutlierResult) (text string) {
 	for _, s := range r.Slow {
 		text += fmt.Sprintf("%d %s %s;", s.Broker, s.Cause, s.Exemption)
 	}
@@ -62,7 +62,7 @@ func TestWhichBrokersAreSlow(t *testing.T) {
 		"two of six":                  {6, func(v []Vitals) { v[1].Disk, v[2].Disk = slow, slow }, "1 disk ;2 disk ;"},
 	} {
 		m := newStateWithTopic(t, max(c.count, 3), partitionWithISR(1, 2, 3)).image()
-		if got := describeSlow(new(Triage).Judge(time.Unix(1, 0), m, vitalsWith(c.count, c.change), true)); got != c.want {
+		if got := describeSlow(new(OutlierDetector).Judge(time.Unix(1, 0), m, vitalsWith(c.count, c.change), true)); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -71,7 +71,7 @@ func TestWhichBrokersAreSlow(t *testing.T) {
 // ward carries out the results of a Triage for three brokers, one round in a second.
 type ward struct {
 	*testState
-	triage Triage
+	triage OutlierDetector
 	now    time.Time
 }
 
@@ -136,7 +136,7 @@ func withSlowDisk(id int) AllVitals {
 func TestEachRelapseDoublesTheProbation(t *testing.T) {
 	w := newWard(t)
 	for _, probation := range []int{20, 40, 80} {
-		w.triage = Triage{} // of another controller
+		w.triage = OutlierDetector{} // of another controller
 		w.run(100, withSlowDisk(1), 1)
 		w.run(probation, allSound, 1)
 		w.run(2, allSound)
@@ -201,7 +201,7 @@ func TestAProbationOutlastsItsControllers(t *testing.T) {
 	w := newWardAt(t, metadata.LevelOfProbations)
 	w.relapse(2)
 	runTerm := func(want ...wire.BrokerID) {
-		w.triage = Triage{}
+		w.triage = OutlierDetector{}
 		w.run(11, allSound, want...)
 	}
 	runTerm(1)
