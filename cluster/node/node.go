@@ -18,11 +18,11 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/node/disks"
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/node/laststart"
+	"github.com/kraftgo/kraftgo/cluster/node/latencyprobe"
 	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/node/logqueue"
 	"github.com/kraftgo/kraftgo/cluster/node/protection"
 	"github.com/kraftgo/kraftgo/cluster/node/sockets"
-	"github.com/kraftgo/kraftgo/cluster/node/vitals"
 	"github.com/kraftgo/kraftgo/cluster/operate/problems"
 	"github.com/kraftgo/kraftgo/cluster/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/peers/seeds"
@@ -47,7 +47,7 @@ type Node struct {
 	run       *runState
 	clock     *clock.Clock
 	duties    *background.TaskStatuses
-	meter     *vitals.Meter
+	meter     *latencyprobe.Meter
 
 	seeds     seeds.Seeds
 	dir       *datadir.Dir
@@ -138,7 +138,7 @@ func start(ctx context.Context, c Config, inherited map[string]string) (*Node, e
 func newNode(c Config, testHooks hooks.Hooks) *Node {
 	n := &Node{config: c, log: c.Log, endLog: func() {}, testHooks: testHooks, run: newRunState(c.Log), clock: clock.New(testHooks.ClockError)}
 	n.duties = background.NewTaskStatuses()
-	n.meter = vitals.NewMeter()
+	n.meter = latencyprobe.NewMeter()
 	n.reports = map[*problems.Report]func() any{}
 	n.controlPlane.opened = make(chan struct{})
 	n.clients.sessions = replica.NewSessions(0, maxSessionPartitions(memory.Limit()), time.Now) // see applySettings

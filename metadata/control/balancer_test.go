@@ -397,7 +397,7 @@ func TestTheBalancerOnlyFreesDisksWhileABrokerIsFull(t *testing.T) {
 	for free, wantsMoves := range map[int64]bool{10e6: true, 2e9: false} { // the second disk lacks inodes
 		b := newBalanced(t)
 		b.disks[3] = DiskInPlan{Total: 3e9, Free: free}
-		b.commit(NoteFullDisks(b.image(), AllVitals{3: {Fullness: Full}})...)
+		b.commit(NoteFullDisks(b.image(), AllLatencies{3: {Fullness: Full}})...)
 		b.setISR(0, ids(1, 2))
 		if n := b.run(5*time.Minute, false); (n > 0) != wantsMoves {
 			t.Errorf("with %d bytes free, %d moves began; want moves: %t", free, n, wantsMoves)

@@ -21,7 +21,7 @@ const (
 )
 
 // DueBucketNotes returns the brokers for which [LacksBucket] is to be set (true) or removed (false).
-func DueBucketNotes(m *metadata.Image, all AllVitals) map[wire.BrokerID]bool {
+func DueBucketNotes(m *metadata.Image, all AllLatencies) map[wire.BrokerID]bool {
 	if m.Level() < metadata.LevelOfBucketAccess {
 		return nil
 	}

@@ -17,7 +17,7 @@ func TestOnlyAMinorityIsDemotedForLackingTheBucket(t *testing.T) {
 		"uuU": "map[3:false]", "ulL": "map[3:false]", "uulL": "map[4:false]", "uffLl": "map[4:false]",
 	} {
 		s := newStateWithTopic(t, len(brokers), partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfBucketAccess))
-		all := AllVitals{}
+		all := AllLatencies{}
 		for i, letter := range brokers {
 			id := wire.BrokerID(i + 1)
 			if 'A' <= letter && letter <= 'Z' {
@@ -28,14 +28,14 @@ func TestOnlyAMinorityIsDemotedForLackingTheBucket(t *testing.T) {
 				s.commit(&metadata.BrokerState{Broker: id, Fenced: true})
 				continue
 			}
-			all[id] = Vitals{Bucket: map[rune]BucketAccess{'u': BucketUsable, 'l': BucketLacking}[letter]}
+			all[id] = Latencies{Bucket: map[rune]BucketAccess{'u': BucketUsable, 'l': BucketLacking}[letter]}
 		}
 		if got := fmt.Sprint(DueBucketNotes(s.image(), all)); got != want {
 			t.Errorf("%s: got %s, want %s", brokers, got, want)
 		}
 	}
 	m := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfBucketAccess-1)).image()
-	if due := DueBucketNotes(m, AllVitals{1: {Bucket: BucketUsable}, 2: {Bucket: BucketUsable}, 3: {Bucket: BucketLacking}}); len(due) > 0 {
+	if due := DueBucketNotes(m, AllLatencies{1: {Bucket: BucketUsable}, 2: {Bucket: BucketUsable}, 3: {Bucket: BucketLacking}}); len(due) > 0 {
 		t.Errorf("before the level, got %v, want no notes", due)
 	}
 }

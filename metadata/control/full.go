@@ -37,7 +37,7 @@ func (f Fullness) Condition() condition.Set {
 
 // NoteFullDisks plans the notes that follow from the vitals, and that brokers with full disks give up
 // the leaderships which others can have. A live broker without vitals stays as it is.
-func NoteFullDisks(m *metadata.Image, all AllVitals) (records []metadata.Record) {
+func NoteFullDisks(m *metadata.Image, all AllLatencies) (records []metadata.Record) {
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
 		v, hasReported := all[b.Broker]
 		switch {

@@ -12,14 +12,14 @@ import (
 func TestWhatFollowsFromFullDisks(t *testing.T) {
 	m := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfReserves)).image()
 	for _, step := range []struct {
-		vitals AllVitals
+		vitals AllLatencies
 		want   string // the leader, and the full replicas of a topic and of an internal one
 	}{
-		{AllVitals{1: {Fullness: Full}}, "2 [1] []"},
-		{AllVitals{}, "2 [1] []"},
-		{AllVitals{2: {Fullness: Full}, 3: {Fullness: Full}}, "2 [1 2 3] []"},
-		{AllVitals{2: {Fullness: Exhausted}}, "1 [1 2 3] [2]"},
-		{AllVitals{3: {}}, "3 [1 2] [2]"},
+		{AllLatencies{1: {Fullness: Full}}, "2 [1] []"},
+		{AllLatencies{}, "2 [1] []"},
+		{AllLatencies{2: {Fullness: Full}, 3: {Fullness: Full}}, "2 [1 2 3] []"},
+		{AllLatencies{2: {Fullness: Exhausted}}, "1 [1 2 3] [2]"},
+		{AllLatencies{3: {}}, "3 [1 2] [2]"},
 	} {
 		for _, r := range NoteFullDisks(m, step.vitals) {
 			m = m.With(r)
@@ -55,7 +55,7 @@ func TestFullnessBelongsToALogDirectory(t *testing.T) {
 	second.Topic, second.Partition = testTopicID, 1
 	for level, want := range map[int16]string{metadata.LevelOfReserves: "2 [1] 2 [1]", metadata.LevelOfFullDirectories: "1 [] 2 [1]"} {
 		s := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), second, atLevel(level))
-		vitals := AllVitals{1: {Fullness: Full, Directories: &report}}
+		vitals := AllLatencies{1: {Fullness: Full, Directories: &report}}
 		s.commit(SkipTransfers(s.image(), 1, NoteFullDisks(s.image(), vitals))...)
 		m, topic := s.image(), s.image().Topic("t")
 		if got := fmt.Sprint(topic.Partitions[0].Leader, FullReplicas(m, topic, 0), topic.Partitions[1].Leader, FullReplicas(m, topic, 1)); got != want {
@@ -65,7 +65,7 @@ func TestFullnessBelongsToALogDirectory(t *testing.T) {
 			t.Errorf("level %d: the same report gives %s, want no change", level, recordsText(again))
 		}
 		removal, _ := Unregister(m, 1)
-		for _, end := range [][]metadata.Record{NoteFullDisks(m, AllVitals{1: {}}), removal} {
+		for _, end := range [][]metadata.Record{NoteFullDisks(m, AllLatencies{1: {}}), removal} {
 			if left := m.With(end...).ConfigResources(metadata.ResourceBrokerNotes); len(left) > 0 {
 				t.Errorf("level %d: notes about %v stay, want none", level, left)
 			}

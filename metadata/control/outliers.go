@@ -83,7 +83,7 @@ type brokerHistory struct {
 }
 
 // Judge is called with each round of vitals. They must be those of live brokers only.
-func (t *OutlierDetector) Judge(now time.Time, m *metadata.Image, all AllVitals, isEnabled bool) (r OutlierResult) {
+func (t *OutlierDetector) Judge(now time.Time, m *metadata.Image, all AllLatencies, isEnabled bool) (r OutlierResult) {
 	t.follow(now, m)
 	r.KeptUp = map[wire.BrokerID]time.Duration{}
 	var recovering []wire.BrokerID // demoted brokers that can make room for a slow one
@@ -178,7 +178,7 @@ func (t *OutlierDetector) follow(now time.Time, m *metadata.Image) {
 }
 
 // examine adds a broker that is not set aside as a slow one to r.Slow or r.Sound, unless it is between the two.
-func (t *OutlierDetector) examine(now time.Time, id wire.BrokerID, all AllVitals, r *OutlierResult) {
+func (t *OutlierDetector) examine(now time.Time, id wire.BrokerID, all AllLatencies, r *OutlierResult) {
 	p := t.brokers[id]
 	if _, hasAnswered := all[id]; !hasAnswered {
 		return
@@ -199,7 +199,7 @@ func (t *OutlierDetector) examine(now time.Time, id wire.BrokerID, all AllVitals
 }
 
 // wasJustRelieved reports whether a broker was just set aside for a cause, and is rid of it since.
-func (t *OutlierDetector) wasJustRelieved(now time.Time, all AllVitals, cause SlowCause) bool {
+func (t *OutlierDetector) wasJustRelieved(now time.Time, all AllLatencies, cause SlowCause) bool {
 	for id, p := range t.brokers {
 		if p.asideSince.IsZero() || now.Sub(p.asideSince) >= inheritWindow || p.note.Cause != cause {
 			continue
@@ -213,7 +213,7 @@ func (t *OutlierDetector) wasJustRelieved(now time.Time, all AllVitals, cause Sl
 
 // noteRecovery reports whether a demoted broker is seen not to be slow, and counts that time. Only what
 // would demote a broker restarts the count. Silence proves nothing, so it only stops it.
-func (p *brokerHistory) noteRecovery(now time.Time, id wire.BrokerID, all AllVitals) (passes bool) {
+func (p *brokerHistory) noteRecovery(now time.Time, id wire.BrokerID, all AllLatencies) (passes bool) {
 	slowness, isSlow := all.slowness(id)
 	if isSlow && !all.isBusiest(id, slowness.Cause) {
 		p.keptUp = 0

@@ -14,13 +14,13 @@ import (
 func steady(ms int64) Delay { return Delay{Seconds: 6, Last: ms, Lasting: ms, Repeated: ms} }
 
 // vitalsWith returns the vitals of sound brokers after a change, which gets them by their ids.
-func vitalsWith(count int, change func(v []Vitals)) AllVitals {
-	list := make([]Vitals, count+1)
+func vitalsWith(count int, change func(v []Latencies)) AllLatencies {
+	list := make([]Latencies, count+1)
 	for id := range list {
-		list[id] = Vitals{Process: steady(1), Disk: steady(2), Link: steady(0), Neighbor: wire.BrokerID(id%count + 1)}
+		list[id] = Latencies{Process: steady(1), Disk: steady(2), Link: steady(0), Neighbor: wire.BrokerID(id%count + 1)}
 	}
 	change(list)
-	all := AllVitals{}
+	all := AllLatencies{}
 	for id := 1; id <= count; id++ {
 		all[wire.BrokerID(id)] = list[id]
 	}
@@ -38,28 +38,28 @@ func TestWhichBrokersAreSlow(t *testing.T) {
 	slow := steady(200)
 	for name, c := range map[string]struct {
 		count  int
-		change func(v []Vitals)
+		change func(v []Latencies)
 		want   string
 	}{
-		"a slow disk":                 {3, func(v []Vitals) { v[2].Disk = slow }, "2 disk ;"},
-		"a delay that is not felt":    {3, func(v []Vitals) { v[2].Disk = steady(40) }, ""},
-		"a delay that has not lasted": {3, func(v []Vitals) { v[2].Disk = Delay{Seconds: 6, Last: 900, Repeated: 900} }, ""},
-		"two slow disks of three":     {3, func(v []Vitals) { v[1].Disk, v[2].Disk = slow, slow }, ""},
-		"the slowest of slow disks":   {3, func(v []Vitals) { v[1].Disk, v[2].Disk, v[3].Disk = slow, slow, steady(400) }, ""},
-		"far slower than slow disks":  {3, func(v []Vitals) { v[1].Disk, v[2].Disk, v[3].Disk = slow, slow, steady(2000) }, "3 disk ;"},
-		"an idle disk proves nothing": {3, func(v []Vitals) { v[1].Disk, v[2].Disk = Delay{}, slow }, ""},
-		"it catches up":               {3, func(v []Vitals) { v[2].Disk, v[2].WrittenBytes = slow, 100<<20 }, "2 disk busy;"},
-		"another writes as much":      {3, func(v []Vitals) { v[2].Disk, v[2].WrittenBytes, v[1].WrittenBytes = slow, 100<<20, 90<<20 }, "2 disk ;"},
-		"a process that stands still": {3, func(v []Vitals) { v[2].Process, v[2].Disk, v[1].Link, v[2].Link = slow, slow, slow, slow }, "2 process ;"},
-		"the busiest process":         {3, func(v []Vitals) { v[2].Process, v[2].CPUMs, v[1].CPUMs = slow, 2000, 900 }, "2 process busy;"},
-		"both links of a broker":      {3, func(v []Vitals) { v[3].Link, v[1].Link = slow, slow }, "1 link ;"},
-		"one link":                    {3, func(v []Vitals) { v[1].Link = slow }, ""},
-		"all links":                   {3, func(v []Vitals) { v[1].Link, v[2].Link, v[3].Link = slow, slow, slow }, ""},
-		"two causes":                  {3, func(v []Vitals) { v[1].Disk, v[2].Process = slow, slow }, "1 disk needed;2 process needed;"},
-		"a sole broker":               {1, func(v []Vitals) { v[1].Disk = slow }, ""},
-		"one of two":                  {2, func(v []Vitals) { v[1].Disk = slow }, "1 disk needed;"},
-		"two of five":                 {5, func(v []Vitals) { v[1].Disk, v[2].Disk = slow, slow }, "1 disk ;2 disk needed;"},
-		"two of six":                  {6, func(v []Vitals) { v[1].Disk, v[2].Disk = slow, slow }, "1 disk ;2 disk ;"},
+		"a slow disk":                 {3, func(v []Latencies) { v[2].Disk = slow }, "2 disk ;"},
+		"a delay that is not felt":    {3, func(v []Latencies) { v[2].Disk = steady(40) }, ""},
+		"a delay that has not lasted": {3, func(v []Latencies) { v[2].Disk = Delay{Seconds: 6, Last: 900, Repeated: 900} }, ""},
+		"two slow disks of three":     {3, func(v []Latencies) { v[1].Disk, v[2].Disk = slow, slow }, ""},
+		"the slowest of slow disks":   {3, func(v []Latencies) { v[1].Disk, v[2].Disk, v[3].Disk = slow, slow, steady(400) }, ""},
+		"far slower than slow disks":  {3, func(v []Latencies) { v[1].Disk, v[2].Disk, v[3].Disk = slow, slow, steady(2000) }, "3 disk ;"},
+		"an idle disk proves nothing": {3, func(v []Latencies) { v[1].Disk, v[2].Disk = Delay{}, slow }, ""},
+		"it catches up":               {3, func(v []Latencies) { v[2].Disk, v[2].WrittenBytes = slow, 100<<20 }, "2 disk busy;"},
+		"another writes as much":      {3, func(v []Latencies) { v[2].Disk, v[2].WrittenBytes, v[1].WrittenBytes = slow, 100<<20, 90<<20 }, "2 disk ;"},
+		"a process that stands still": {3, func(v []Latencies) { v[2].Process, v[2].Disk, v[1].Link, v[2].Link = slow, slow, slow, slow }, "2 process ;"},
+		"the busiest process":         {3, func(v []Latencies) { v[2].Process, v[2].CPUMs, v[1].CPUMs = slow, 2000, 900 }, "2 process busy;"},
+		"both links of a broker":      {3, func(v []Latencies) { v[3].Link, v[1].Link = slow, slow }, "1 link ;"},
+		"one link":                    {3, func(v []Latencies) { v[1].Link = slow }, ""},
+		"all links":                   {3, func(v []Latencies) { v[1].Link, v[2].Link, v[3].Link = slow, slow, slow }, ""},
+		"two causes":                  {3, func(v []Latencies) { v[1].Disk, v[2].Process = slow, slow }, "1 disk needed;2 process needed;"},
+		"a sole broker":               {1, func(v []Latencies) { v[1].Disk = slow }, ""},
+		"one of two":                  {2, func(v []Latencies) { v[1].Disk = slow }, "1 disk needed;"},
+		"two of five":                 {5, func(v []Latencies) { v[1].Disk, v[2].Disk = slow, slow }, "1 disk ;2 disk needed;"},
+		"two of six":                  {6, func(v []Latencies) { v[1].Disk, v[2].Disk = slow, slow }, "1 disk ;2 disk ;"},
 	} {
 		m := newStateWithTopic(t, max(c.count, 3), partitionWithISR(1, 2, 3)).image()
 		if got := describeSlow(new(OutlierDetector).Judge(time.Unix(1, 0), m, vitalsWith(c.count, c.change), true)); got != c.want {
@@ -99,7 +99,7 @@ func (w *ward) relapse(earlier int) {
 }
 
 // run checks which brokers are set aside after some seconds.
-func (w *ward) run(seconds int, all AllVitals, want ...wire.BrokerID) {
+func (w *ward) run(seconds int, all AllLatencies, want ...wire.BrokerID) {
 	w.t.Helper()
 	for range seconds {
 		w.now = w.now.Add(time.Second)
@@ -127,10 +127,10 @@ func (w *ward) run(seconds int, all AllVitals, want ...wire.BrokerID) {
 	}
 }
 
-var allSound = vitalsWith(3, func([]Vitals) {})
+var allSound = vitalsWith(3, func([]Latencies) {})
 
-func withSlowDisk(id int) AllVitals {
-	return vitalsWith(3, func(v []Vitals) { v[id].Disk = steady(200) })
+func withSlowDisk(id int) AllLatencies {
+	return vitalsWith(3, func(v []Latencies) { v[id].Disk = steady(200) })
 }
 
 func TestEachRelapseDoublesTheProbation(t *testing.T) {
@@ -148,17 +148,17 @@ func TestEachRelapseDoublesTheProbation(t *testing.T) {
 
 func TestOnlyWhatWouldDemoteRestartsTheWait(t *testing.T) {
 	for name, c := range map[string]struct {
-		all      AllVitals // for ten seconds, after ten in which the broker has kept up
-		wantLeft int       // seconds
+		all      AllLatencies // for ten seconds, after ten in which the broker has kept up
+		wantLeft int          // seconds
 	}{
-		"two short pauses":        {vitalsWith(3, func(v []Vitals) { v[1].Process.Repeated = 150 }), 1},
-		"two slow syncs":          {vitalsWith(3, func(v []Vitals) { v[1].Disk.Repeated = 900 }), 1},
-		"a delay below the limit": {vitalsWith(3, func(v []Vitals) { v[1].Disk = steady(50) }), 1},
-		"silence":                 {AllVitals{2: allSound[2], 3: allSound[3]}, 12},
-		"too few slow values":     {vitalsWith(3, func(v []Vitals) { v[1].Disk = Delay{Seconds: 4, Last: 900, Repeated: 900} }), 12},
-		"it catches up":           {vitalsWith(3, func(v []Vitals) { v[1].Disk, v[1].WrittenBytes = steady(200), 100<<20 }), 12},
+		"two short pauses":        {vitalsWith(3, func(v []Latencies) { v[1].Process.Repeated = 150 }), 1},
+		"two slow syncs":          {vitalsWith(3, func(v []Latencies) { v[1].Disk.Repeated = 900 }), 1},
+		"a delay below the limit": {vitalsWith(3, func(v []Latencies) { v[1].Disk = steady(50) }), 1},
+		"silence":                 {AllLatencies{2: allSound[2], 3: allSound[3]}, 12},
+		"too few slow values":     {vitalsWith(3, func(v []Latencies) { v[1].Disk = Delay{Seconds: 4, Last: 900, Repeated: 900} }), 12},
+		"it catches up":           {vitalsWith(3, func(v []Latencies) { v[1].Disk, v[1].WrittenBytes = steady(200), 100<<20 }), 12},
 		"slowness":                {withSlowDisk(1), 21},
-		"another slowness":        {vitalsWith(3, func(v []Vitals) { v[1].Process = steady(200) }), 21},
+		"another slowness":        {vitalsWith(3, func(v []Latencies) { v[1].Process = steady(200) }), 21},
 	} {
 		for _, level := range []int16{metadata.LevelOfProbations - 1, metadata.LevelOfProbations} {
 			t.Run(fmt.Sprint(name, "/", level), func(t *testing.T) {
@@ -230,8 +230,8 @@ func TestAProbationEndsForASlowBrokerOrByTheSetting(t *testing.T) {
 func TestABrokerReturnsOnlyOnEvidence(t *testing.T) {
 	w := newWard(t)
 	w.run(1, withSlowDisk(1), 1)
-	w.run(100, AllVitals{2: allSound[2], 3: allSound[3]}, 1)
-	w.run(100, vitalsWith(3, func(v []Vitals) { v[1].Disk = Delay{} }), 1)
+	w.run(100, AllLatencies{2: allSound[2], 3: allSound[3]}, 1)
+	w.run(100, vitalsWith(3, func(v []Latencies) { v[1].Disk = Delay{} }), 1)
 	w.commit(&metadata.RegisterBroker{Broker: 1, Directory: wire.UUID{1}, Generation: 2}, &metadata.BrokerState{Broker: 1})
 	w.run(100, withSlowDisk(1), 1)
 	w.run(6, allSound) // soon, after its restart

@@ -19,7 +19,7 @@ import (
 const maxRecallDelayMs = 500
 
 // CanBeRecalled reports whether a slow broker could rejoin its ISRs during the shutdown of another.
-func (v Vitals) CanBeRecalled() bool {
+func (v Latencies) CanBeRecalled() bool {
 	return v.HasCaughtUp && max(v.Process.Repeated, v.Disk.Repeated, v.Link.Repeated) <= maxRecallDelayMs
 }
 

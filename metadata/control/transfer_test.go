@@ -120,6 +120,6 @@ func TestFullDisksResumeNoPostponedTransfer(t *testing.T) {
 	p := partitionWithISR(1, 2, 3)
 	p.Removing = ids(1)
 	s := newStateWithTopic(t, 3, p, newlyFounded()...)
-	s.commit(NoteFullDisks(s.image(), AllVitals{1: {Fullness: Full}, 2: {Fullness: Full}, 3: {Fullness: Full}})...)
+	s.commit(NoteFullDisks(s.image(), AllLatencies{1: {Fullness: Full}, 2: {Fullness: Full}, 3: {Fullness: Full}})...)
 	s.wantLeader("when all are full", 1, metadata.LeaderTransfer{})
 }

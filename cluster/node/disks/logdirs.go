@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/node/latencyprobe"
 	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/node/placement"
 	"github.com/kraftgo/kraftgo/cluster/node/settings"
-	"github.com/kraftgo/kraftgo/cluster/node/vitals"
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -90,7 +90,7 @@ type Options struct {
 	Dir       *datadir.Dir
 	Metadata  *feed.LocalCopy
 	Client    *calls.Client
-	Meter     *vitals.Meter
+	Meter     *latencyprobe.Meter
 	Rooms     *Rooms
 
 	Agent     func() *lifecycle.Agent     // returns nil before the broker registers

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/node/latencyprobe"
 	"github.com/kraftgo/kraftgo/cluster/node/placement"
 	"github.com/kraftgo/kraftgo/cluster/node/settings"
-	"github.com/kraftgo/kraftgo/cluster/node/vitals"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
@@ -20,7 +20,7 @@ func TestADirectoryIsWatchedOnce(t *testing.T) {
 	second := filepath.Join(t.TempDir(), "second")
 	d := New(Options{
 		Settings: &control.Settings{Static: map[string]string{"log.dirs": second}}, Storage: settings.Storage{HangTimeout: time.Hour}, Log: slog.New(slog.DiscardHandler),
-		Placement: func() *placement.Placement { return nil }, Meter: vitals.NewMeter(), Rooms: NewRooms(false, nil),
+		Placement: func() *placement.Placement { return nil }, Meter: latencyprobe.NewMeter(), Rooms: NewRooms(false, nil),
 	})
 	defer d.EndWatching()
 	o, err := d.directoryOptions(t.TempDir())

@@ -21,21 +21,21 @@ const (
 
 // collector gets the vitals of brokers. One goroutine uses it, and waits for its calls in the end.
 type collector struct {
-	ask    func(ctx context.Context, b *metadata.BrokerInfo, lane int, wantsSyncs bool) (control.Vitals, error)
+	ask    func(ctx context.Context, b *metadata.BrokerInfo, lane int, wantsSyncs bool) (control.Latencies, error)
 	rounds int
 	calls  sync.WaitGroup
 
 	mu      sync.Mutex // a leaf lock
-	answers map[incarnation]vitalsAnswer
+	answers map[incarnation]latenciesAnswer
 }
 
-type vitalsAnswer struct {
-	control.Vitals
+type latenciesAnswer struct {
+	control.Latencies
 	askedAt time.Time
 }
 
 // collect asks the brokers, and returns their recent answers.
-func (c *collector) collect(ctx context.Context, brokers []*metadata.BrokerInfo, wantsSyncs bool) control.AllVitals {
+func (c *collector) collect(ctx context.Context, brokers []*metadata.BrokerInfo, wantsSyncs bool) control.AllLatencies {
 	lane := c.rounds % control.Lanes
 	c.rounds++
 	ended := make(chan struct{}, len(brokers))
@@ -55,11 +55,11 @@ func (c *collector) collect(ctx context.Context, brokers []*metadata.BrokerInfo,
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.answers, func(_ incarnation, a vitalsAnswer) bool { return time.Since(a.askedAt) > maxVitalsAge })
-	all := control.AllVitals{}
+	maps.DeleteFunc(c.answers, func(_ incarnation, a latenciesAnswer) bool { return time.Since(a.askedAt) > maxVitalsAge })
+	all := control.AllLatencies{}
 	for _, b := range brokers {
 		if a, ok := c.answers[incarnation{b.Broker, b.Epoch}]; ok {
-			all[b.Broker] = a.Vitals
+			all[b.Broker] = a.Latencies
 		}
 	}
 	return all
@@ -73,6 +73,6 @@ func (c *collector) call(ctx context.Context, b *metadata.BrokerInfo, lane int, 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil && askedAt.After(c.answers[key].askedAt) {
-		c.answers[key] = vitalsAnswer{vitals, askedAt}
+		c.answers[key] = latenciesAnswer{vitals, askedAt}
 	}
 }

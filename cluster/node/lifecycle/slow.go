@@ -19,7 +19,7 @@ const (
 // watchVitals sets slow brokers aside and lets them return, until ctx ends.
 func (l *Supervisor) watchVitals(ctx context.Context) {
 	defer l.slowBrokers.Store(nil)
-	c := collector{ask: l.opts.Vitals, answers: map[incarnation]vitalsAnswer{}}
+	c := collector{ask: l.opts.Vitals, answers: map[incarnation]latenciesAnswer{}}
 	defer c.calls.Wait()
 	var triage control.OutlierDetector
 	var last control.OutlierResult
@@ -87,7 +87,7 @@ func (l *Supervisor) treat(ctx context.Context, m *metadata.Image, r control.Out
 }
 
 // noteFullDisks sets brokers with full disks aside, and lets those return that have room again.
-func (l *Supervisor) noteFullDisks(ctx context.Context, all control.AllVitals) {
+func (l *Supervisor) noteFullDisks(ctx context.Context, all control.AllLatencies) {
 	plan := func(m *metadata.Image) []metadata.Record { return control.NoteFullDisks(m, all) }
 	if len(plan(l.opts.Quorum.Image())) > 0 {
 		l.commit(ctx, plan)
@@ -95,7 +95,7 @@ func (l *Supervisor) noteFullDisks(ctx context.Context, all control.AllVitals) {
 }
 
 // noteBucketAccess demotes the brokers that cannot use the bucket of the backup, and ends such demotions.
-func (l *Supervisor) noteBucketAccess(ctx context.Context, all control.AllVitals) {
+func (l *Supervisor) noteBucketAccess(ctx context.Context, all control.AllLatencies) {
 	due := control.DueBucketNotes(l.opts.Quorum.Image(), all)
 	for _, id := range slices.Sorted(maps.Keys(due)) {
 		plan := func(m *metadata.Image) []metadata.Record {

@@ -40,7 +40,7 @@ type SupervisorOptions struct {
 	// AwaitMetadata waits until the metadata up to an index has taken effect on a broker.
 	AwaitMetadata func(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) error
 	// Vitals gets what a broker has measured of itself. With wantsSyncs, it begins to measure idle disks.
-	Vitals func(ctx context.Context, b *metadata.BrokerInfo, lane int, wantsSyncs bool) (control.Vitals, error)
+	Vitals func(ctx context.Context, b *metadata.BrokerInfo, lane int, wantsSyncs bool) (control.Latencies, error)
 	// CheckDisks returns nil if a sync has just ended on each disk of a broker.
 	CheckDisks func(ctx context.Context, b *metadata.BrokerInfo) error
 	// Load gets a broker's report for the balancer. It has the effects of the metadata up to the index. If Load

@@ -55,8 +55,8 @@ var jsonMessages = []struct {
 	{"cuts answer", &[]control.Verdict{}},
 	{"reach question", &reachRequest{}},
 	{"reach answer", new(string)},
-	{"vitals question", &vitalsRequest{}},
-	{"vitals answer", &control.Vitals{}},
+	{"vitals question", &latenciesRequest{}},
+	{"vitals answer", &control.Latencies{}},
 }
 
 // The JSON messages between brokers keep the form that is in the golden file. While a cluster is

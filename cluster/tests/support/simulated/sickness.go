@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/node/vitals"
+	"github.com/kraftgo/kraftgo/cluster/node/latencyprobe"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
 
@@ -44,7 +44,7 @@ func (d *Disk) AwaitSlowSync(watched vfs.FS, dir string) {
 // delayIfSick is called before each operation on the log directories.
 func (d *Disk) delayIfSick(op vfs.Op, name string) {
 	s := d.sick.Load()
-	if s == nil || path.Base(name) != standInName && (path.Base(name) != vitals.ProbeFile || op != vfs.OpSync) {
+	if s == nil || path.Base(name) != standInName && (path.Base(name) != latencyprobe.ProbeFile || op != vfs.OpSync) {
 		return
 	}
 	select {

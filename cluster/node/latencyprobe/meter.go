@@ -1,10 +1,10 @@
-// Package vitals measures how fast a node is: its process, its disks, and its link to the next
+// Package latencyprobe measures how fast a node is: its process, its disks, and its link to the next
 // broker. The controller compares the results of all brokers ([control.OutlierDetector]). Each node keeps its
 // own last seconds, so a new controller can judge at once.
 //
 // Nothing here is on the path of a request. The disks are measured by the writes and syncs that they do
 // anyway, and an idle one is touched only on request.
-package vitals
+package latencyprobe
 
 import (
 	"cmp"
@@ -101,11 +101,11 @@ func (m *Meter) countWork(now time.Time, online []string) {
 }
 
 // Vitals returns the measurements of the last seconds.
-func (m *Meter) Vitals() control.Vitals {
+func (m *Meter) Vitals() control.Latencies {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	v := control.Vitals{Process: m.process.summary(now), Link: linkSummary(&m.link.delays, now), Neighbor: m.link.neighbor, CPUMs: m.cpu.perSecond()}
+	v := control.Latencies{Process: m.process.summary(now), Link: linkSummary(&m.link.delays, now), Neighbor: m.link.neighbor, CPUMs: m.cpu.perSecond()}
 	last := int64(0)
 	for _, d := range m.disks {
 		if !d.isOnline {

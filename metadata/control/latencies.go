@@ -31,8 +31,8 @@ const LastingSeconds = 5
 // isKnown reports whether enough was measured to say that the delay is short.
 func (d Delay) isKnown() bool { return d.Seconds >= 3 }
 
-// Vitals is what a broker has measured of itself.
-type Vitals struct {
+// Latencies is what a broker has measured of itself.
+type Latencies struct {
 	Process Delay `json:"Process"` // how late its timers run
 	Disk    Delay `json:"Disk"`    // how long the syncs or stalls of its slowest log directory take
 	// Link is how much longer than the distance explains its calls to Neighbor take. Each broker
@@ -76,11 +76,11 @@ type Slowness struct {
 	OthersMs int64     `json:"othersMs"`
 }
 
-// AllVitals has the vitals of the brokers that have answered.
-type AllVitals map[wire.BrokerID]Vitals
+// AllLatencies has the vitals of the brokers that have answered.
+type AllLatencies map[wire.BrokerID]Latencies
 
 // delayOf returns a broker's own delay.
-func (all AllVitals) delayOf(id wire.BrokerID, cause SlowCause) Delay {
+func (all AllLatencies) delayOf(id wire.BrokerID, cause SlowCause) Delay {
 	own := all[id]
 	switch cause {
 	case SlowProcess:
@@ -101,7 +101,7 @@ func (all AllVitals) delayOf(id wire.BrokerID, cause SlowCause) Delay {
 
 // delayOfOthers returns a delay that most other brokers do not exceed. It returns 0 and false if too
 // few of them have measured theirs.
-func (all AllVitals) delayOfOthers(id wire.BrokerID, cause SlowCause) (ms int64, isKnown bool) {
+func (all AllLatencies) delayOfOthers(id wire.BrokerID, cause SlowCause) (ms int64, isKnown bool) {
 	var known []int64
 	count := 0
 	for other, v := range all {
@@ -127,7 +127,7 @@ func (all AllVitals) delayOfOthers(id wire.BrokerID, cause SlowCause) (ms int64,
 func isFarSlower(ms, othersMs int64) bool { return ms >= 3*othersMs+FeltMs }
 
 // slowness reports whether a broker has been far slower than most others for seconds.
-func (all AllVitals) slowness(id wire.BrokerID) (Slowness, bool) {
+func (all AllLatencies) slowness(id wire.BrokerID) (Slowness, bool) {
 	for _, cause := range slowCauses {
 		own := all.delayOf(id, cause)
 		if others, isKnown := all.delayOfOthers(id, cause); isKnown && isFarSlower(own.Lasting, others) {
@@ -139,17 +139,17 @@ func (all AllVitals) slowness(id wire.BrokerID) (Slowness, bool) {
 
 // keepsUp reports whether nothing shows that a broker is slower than the others. Two short pauses
 // are enough to fail this, so it only chooses the brokers on which the cluster relies.
-func (all AllVitals) keepsUp(id wire.BrokerID) bool {
+func (all AllLatencies) keepsUp(id wire.BrokerID) bool {
 	return !slices.ContainsFunc(slowCauses, func(cause SlowCause) bool { return all.showsDelay(id, cause) })
 }
 
-func (all AllVitals) showsDelay(id wire.BrokerID, cause SlowCause) bool {
+func (all AllLatencies) showsDelay(id wire.BrokerID, cause SlowCause) bool {
 	others, _ := all.delayOfOthers(id, cause)
 	return all.delayOf(id, cause).Repeated >= 2*others+FeltMs*4/5
 }
 
 // canJudge reports whether enough was measured that slowness would show, if a broker had this cause.
-func (all AllVitals) canJudge(id wire.BrokerID, cause SlowCause) bool {
+func (all AllLatencies) canJudge(id wire.BrokerID, cause SlowCause) bool {
 	if _, hasAnswered := all[id]; !hasAnswered {
 		return false
 	}
@@ -169,11 +169,11 @@ const (
 
 // isBusiest reports whether a broker's work explains its delay: no other broker does nearly as much
 // and keeps up. That is so for one that catches up, or has the busiest partition.
-func (all AllVitals) isBusiest(id wire.BrokerID, cause SlowCause) bool {
+func (all AllLatencies) isBusiest(id wire.BrokerID, cause SlowCause) bool {
 	// Traffic costs CPU time, so that stands for the work of a link too.
-	work, light := func(v Vitals) int64 { return v.CPUMs }, int64(lightCPUMs)
+	work, light := func(v Latencies) int64 { return v.CPUMs }, int64(lightCPUMs)
 	if cause == SlowDisk {
-		work, light = func(v Vitals) int64 { return v.WrittenBytes }, lightBytes
+		work, light = func(v Latencies) int64 { return v.WrittenBytes }, lightBytes
 	}
 	own := work(all[id])
 	for other, v := range all {
@@ -185,7 +185,7 @@ func (all AllVitals) isBusiest(id wire.BrokerID, cause SlowCause) bool {
 }
 
 // hasOutlier reports whether some broker's last second was far slower than the others are known to be.
-func (all AllVitals) hasOutlier(cause SlowCause) bool {
+func (all AllLatencies) hasOutlier(cause SlowCause) bool {
 	for id := range all {
 		if others, _ := all.delayOfOthers(id, cause); isFarSlower(all.delayOf(id, cause).Last, others) {
 			return true

@@ -16,22 +16,22 @@ import (
 
 // Meter measures how fast this node is.
 type Meter interface {
-	Vitals() control.Vitals
+	Vitals() control.Latencies
 	// ProbeIdleDisks begins a sync on each disk that has not just ended one.
 	ProbeIdleDisks()
 	// CheckDisks is ProbeIdleDisks, and waits for the results.
 	CheckDisks(ctx context.Context) error
 }
 
-type vitalsRequest struct {
+type latenciesRequest struct {
 	WantsSyncs bool `json:"WantsSyncs"`
 }
 
 // Vitals returns what a broker, which may be this one, has measured of itself. With wantsSyncs, the
 // broker also measures its idle disks, for later calls.
 // The number of the lane is below [control.Lanes].
-func (c *Client) Vitals(ctx context.Context, b *metadata.BrokerInfo, number int, wantsSyncs bool) (v control.Vitals, err error) {
-	q := vitalsRequest{wantsSyncs}
+func (c *Client) Vitals(ctx context.Context, b *metadata.BrokerInfo, number int, wantsSyncs bool) (v control.Latencies, err error) {
+	q := latenciesRequest{wantsSyncs}
 	// The first lane is the usual connection, which a new controller has to its predecessor already.
 	if number == 0 || b.Directory == c.opts.Addresses.Self {
 		err = c.callBroker(ctx, b, callVitals, q, &v)
@@ -45,7 +45,7 @@ func (c *Client) Vitals(ctx context.Context, b *metadata.BrokerInfo, number int,
 	return v, err
 }
 
-func (s *Server) serveVitals(_ context.Context, q vitalsRequest) (control.Vitals, error) {
+func (s *Server) serveVitals(_ context.Context, q latenciesRequest) (control.Latencies, error) {
 	if q.WantsSyncs {
 		s.opts.Meter.ProbeIdleDisks()
 	}
@@ -61,7 +61,7 @@ func (s *Server) serveVitals(_ context.Context, q vitalsRequest) (control.Vitals
 	return v, nil
 }
 
-// hasCaughtUp returns the value for [control.Vitals]. Only a slow broker goes through its replicas for it.
+// hasCaughtUp returns the value for [control.Latencies]. Only a slow broker goes through its replicas for it.
 func (s *Server) hasCaughtUp() bool {
 	m, partitions := s.opts.Metadata.Image(), s.opts.Partitions()
 	self := m.BrokerByDirectory(s.opts.Client.opts.Addresses.Self)
