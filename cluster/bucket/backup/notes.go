@@ -84,7 +84,7 @@ type written struct {
 	LastExact bucket.PointName `json:"lastExact"`
 	WhyLoose  []string         `json:"whyLoose,omitempty"`
 
-	Upkeep backupstatus.Upkeep `json:"upkeep,omitzero"`
+	Upkeep backupstatus.Maintenance `json:"upkeep,omitzero"`
 }
 
 // maxNotePart is below the limit of a record. A longer note goes on under the keys KEY.1, KEY.2 and so on.
@@ -212,6 +212,6 @@ func (s *Service) Status() backupstatus.Status {
 	out.GivenUp = c.GivenUp
 	out.TieredPartitions, out.TieringProblem = c.Point.Tiered, noted.tiering
 	out.Damage = noted.damage
-	out.Upkeep = noted.written.upkeepOf(c.Bucket)
+	out.Maintenance = noted.written.upkeepOf(c.Bucket)
 	return out
 }

@@ -34,7 +34,7 @@ type Status struct {
 	// Lacking has the brokers that cannot use the bucket. Each broker reports only itself.
 	Lacking []Lack `json:"lacking,omitempty"`
 
-	Upkeep
+	Maintenance
 
 	// TieredPartitions is how many partitions may have records only in the bucket.
 	TieredPartitions int    `json:"tieredPartitions,omitempty"`
@@ -76,8 +76,8 @@ func (s *Status) KeepsOldPoints() bool {
 	return s.Newest.Time.Sub(s.Oldest.Time).Milliseconds() > 2*(s.WindowMs+s.IntervalMs)
 }
 
-// Upkeep has the results of the controller's checks and sweeps. It is empty below level 5 of kraftgo.version.
-type Upkeep struct {
+// Maintenance has the results of the controller's checks and sweeps. It is empty below level 5 of kraftgo.version.
+type Maintenance struct {
 	// Checked is the last point after which a check could read all that it tried; number 0: there is none.
 	Checked      Point  `json:"checked,omitzero"`
 	CheckProblem string `json:"checkProblem,omitempty"` // why the checks keep failing
@@ -86,7 +86,7 @@ type Upkeep struct {
 }
 
 // LastCheck says when a check has last succeeded.
-func (u *Upkeep) LastCheck() string {
+func (u *Maintenance) LastCheck() string {
 	if u.Checked.Number == 0 {
 		return "no check has succeeded yet"
 	}

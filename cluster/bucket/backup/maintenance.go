@@ -12,7 +12,7 @@ import (
 // publishInterval is the least time between two commits that only note a further sound check.
 const publishInterval = 10 * time.Second
 
-// sweepReport is what the last sweep has to tell an operator. See [backupstatus.Upkeep].
+// sweepReport is what the last sweep has to tell an operator. See [backupstatus.Maintenance].
 type sweepReport struct{ problem, held string }
 
 // publishCheck commits the results of the check of a point and of the last sweep, so that each
@@ -23,7 +23,7 @@ func (c *controller) publishCheck(ctx context.Context, name bucket.PointName, is
 		if err != nil || w.Name.Number == 0 || m.Level() < metadata.LevelOfBackupChecks {
 			return nil
 		}
-		next := backupstatus.Upkeep{Checked: w.Upkeep.Checked, CheckProblem: problem}
+		next := backupstatus.Maintenance{Checked: w.Upkeep.Checked, CheckProblem: problem}
 		if report := c.sweepReport.Load(); report != nil {
 			next.SweepProblem, next.SweepHeld = report.problem, report.held
 		}
@@ -45,9 +45,9 @@ func (c *controller) publishCheck(ctx context.Context, name bucket.PointName, is
 }
 
 // upkeepOf returns what the note says about the backup with an id.
-func (w written) upkeepOf(id uint64) backupstatus.Upkeep {
+func (w written) upkeepOf(id uint64) backupstatus.Maintenance {
 	if w.Bucket != id {
-		return backupstatus.Upkeep{}
+		return backupstatus.Maintenance{}
 	}
 	return w.Upkeep
 }
