@@ -75,7 +75,7 @@ func (w *refiller) findRange(limit wire.Offset) (found bool, _ error) {
 // refill writes the records into new segments, and attaches these to the log.
 func (w *refiller) refill() error {
 	l := w.log
-	m := logcopy.NewMending(l.Compacted(), w.from, w.to, true)
+	m := logcopy.NewRepair(l.Compacted(), w.from, w.to, true)
 	part, err := w.read(w.wantedOf(w.from, w.to, &m))
 	for err == nil && w.before == nil && part.Source.Start > w.from {
 		if w.from = min(part.Source.Start, l.LocalStart()); w.from >= w.to {
@@ -132,7 +132,7 @@ func (w *refiller) giveUpBelow(start wire.Offset) error {
 
 // copyParts adds all records of the range to b, beginning with a part that was read already. It returns
 // the ranges that no replica has.
-func (w *refiller) copyParts(b *Bridge, part Copied, m *logcopy.Mending) (lost []offsetRange, err error) {
+func (w *refiller) copyParts(b *Bridge, part Copied, m *logcopy.Repair) (lost []offsetRange, err error) {
 	l := w.log
 	whole := l.newSegment(0) // the first batch may begin below the start
 	whole.SetEnd(w.to)

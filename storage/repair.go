@@ -86,7 +86,7 @@ var (
 // meanwhile, Repair does not replace it, and hasReplaced is false.
 //
 // If the other replica has removed a tombstone or a marker whose records this log may still have,
-// Repair replaces all earlier segments first ([logcopy.Mending]). If retention has deleted the first
+// Repair replaces all earlier segments first ([logcopy.Repair]). If retention has deleted the first
 // records of the segment on the other replica, Repair deletes them here too. This log's own
 // retention may never do that, if a timestamp is what is damaged.
 func (l *Log) Repair(base wire.Offset, r Repair) (hasReplaced bool, err error) {
@@ -159,7 +159,7 @@ func (w *repairer) noteStateLocked(limit wire.Offset) {
 }
 
 // wantedOf returns the request for a range.
-func (w *repairer) wantedOf(from, upTo wire.Offset, m *logcopy.Mending) Wanted {
+func (w *repairer) wantedOf(from, upTo wire.Offset, m *logcopy.Repair) Wanted {
 	return Wanted{From: from, UpTo: upTo, CleanedTo: m.Needed(), AbortedBelow: w.abortedBelow, Described: w.isDescribed}
 }
 
@@ -175,11 +175,11 @@ func (w *repairer) copyWithEarlierSegments(damaged *logSegment) error {
 	if at < 0 {
 		return errSegmentsChanged
 	}
-	m := logcopy.NewMending(w.log.Compacted(), damaged.Base, damaged.End(), at == 0)
+	m := logcopy.NewRepair(w.log.Compacted(), damaged.Base, damaged.End(), at == 0)
 	if err := w.copySegment(damaged, &m); err != errSourceIsAhead {
 		return err
 	}
-	m = logcopy.NewMending(w.log.Compacted(), segments[0].Base, segments[0].End(), true)
+	m = logcopy.NewRepair(w.log.Compacted(), segments[0].Base, segments[0].End(), true)
 	for i, s := range segments[:at+1] {
 		if i > 0 {
 			m = m.Next(s.Base, s.End())
@@ -193,7 +193,7 @@ func (w *repairer) copyWithEarlierSegments(damaged *logSegment) error {
 
 // copySegment writes a new segment with the records of another replica, and puts it in the place of
 // the old one.
-func (w *repairer) copySegment(old *logSegment, m *logcopy.Mending) error {
+func (w *repairer) copySegment(old *logSegment, m *logcopy.Repair) error {
 	l := w.log
 	out, err := l.newReplacement(old.Base)
 	if err != nil {
@@ -250,7 +250,7 @@ func (w *repairer) storeBeforeReplacing(after logcopy.Compaction) error {
 
 // copyBatches reads the batches for the range of the old segment from another replica, and adds
 // them to out.
-func (w *repairer) copyBatches(out *segment.Replacement, old *logSegment, m *logcopy.Mending) error {
+func (w *repairer) copyBatches(out *segment.Replacement, old *logSegment, m *logcopy.Repair) error {
 	l, written := w.log, old.Base
 	for next := max(old.Base, l.Start()); next < old.End(); {
 		part, err := w.read(w.wantedOf(next, old.End(), m))

@@ -66,7 +66,7 @@ type Disk struct {
 	cleaner    *cleaner
 	freer      *spaceFreer
 	scrubber   *scrubber
-	mender     *mender
+	mender     *repairWorker
 	duties     taskWorkers
 	aside      asideDirs
 

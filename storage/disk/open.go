@@ -32,7 +32,7 @@ func Open(o Options) (*Disk, Report, error) {
 	d := &Disk{options: o, logFS: logs, files: segment.NewFileCache(logs, o.OpenFiles), allSyncer: vfs.NewAllSyncer(o.FS, o.Dir)}
 	d.files.CloseIdleOnShortage()
 	d.syncers.limit, d.maintainer.d, d.cleaner = o.Syncers, d, newCleaner(d)
-	d.scrubber, d.mender, d.freer = newScrubber(d), newMender(d), newFreer(o.Dir, o.Room)
+	d.scrubber, d.mender, d.freer = newScrubber(d), newRepairWorker(d), newFreer(o.Dir, o.Room)
 	if o.Schedule == nil {
 		d.files.CloseRemoved = d.freer.close
 	}

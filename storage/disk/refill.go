@@ -17,7 +17,7 @@ const (
 )
 
 // noteMissing makes the mender copy the records that a log misses, if there are any.
-func (m *mender) noteMissing(r *replica) {
+func (m *repairWorker) noteMissing(r *replica) {
 	from, to, isMissing := r.log.ToRefill()
 	if !isMissing {
 		return
@@ -31,7 +31,7 @@ func (m *mender) noteMissing(r *replica) {
 }
 
 // refill makes one attempt to copy the missing records of a log.
-func (m *mender) refill(r *replica, s *suspicion, current suspicion) {
+func (m *repairWorker) refill(r *replica, s *suspicion, current suspicion) {
 	d := m.d
 	hasCopied, err := r.log.Refill(storage.Repair{Limit: d.cleaner.limit(r), Copy: func(q storage.Wanted) (storage.Copied, error) {
 		if d.options.CopyMissing == nil {

@@ -22,7 +22,7 @@
 //  2. An empty receiver inherits the source's CleanedTo, which may lie past the receiver's end. So
 //     it can continue from any replica until it is complete.
 //  3. A segment may be replaced by the records of a source only if neither log has removed a
-//     tombstone or marker that the records of the other one need ([Mending]).
+//     tombstone or marker that the records of the other one need ([Repair]).
 //  4. A transactional batch below CleanedTo is committed or empty, and opens no transaction. Its
 //     marker may be gone.
 //  5. RemovedBelow belongs to the partition. Its leader raises it to the lowest CleanedTo of all

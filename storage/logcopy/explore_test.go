@@ -267,7 +267,7 @@ func (e *explorer) copyNext(w world, i, k int) {
 // repair replaces each range of replica i by the records of replica k.
 func (e *explorer) repair(w world, i, k int) {
 	source := w[k]
-	replace := func(r replica, m *Mending, base, end int) (replica, Fit) {
+	replace := func(r replica, m *Repair, base, end int) (replica, Fit) {
 		fit := m.Add(source.compaction())
 		for o := base; o < end; o++ {
 			if r.records &^= 1 << o; source.has(o) && !e.history.isAborted(o) {
@@ -279,13 +279,13 @@ func (e *explorer) repair(w world, i, k int) {
 	}
 	for end := 1; end < int(w[i].end); end++ {
 		for base := range end {
-			m := NewMending(w[i].compaction(), wire.Offset(base), wire.Offset(end), base == 0)
+			m := NewRepair(w[i].compaction(), wire.Offset(base), wire.Offset(end), base == 0)
 			r, fit := replace(w[i], &m, base, end)
 			if fit != Fits && !e.reassigns {
 				e.fail(w, fmt.Sprintf("replica %d cannot repair the offsets %d to %d alone from replica %d", i, base, end-1, k))
 			}
 			if fit == SourceIsAhead {
-				m = NewMending(w[i].compaction(), 0, wire.Offset(base), true)
+				m = NewRepair(w[i].compaction(), 0, wire.Offset(base), true)
 				if r, fit = replace(w[i], &m, 0, base); fit == Fits {
 					m = m.Next(wire.Offset(base), wire.Offset(end))
 					r, fit = replace(r, &m, base, end)

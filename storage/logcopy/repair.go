@@ -7,9 +7,9 @@ import (
 	"github.com/kraftgo/kraftgo/wire/mutant" // mistakes that only test builds make, on purpose
 )
 
-// Mending is the replacement of the records in a range of a log by those of other replicas. Each
-// part that they send is passed to [Mending.Add].
-type Mending struct {
+// Repair is the replacement of the records in a range of a log by those of other replicas. Each
+// part that they send is passed to [Repair.Add].
+type Repair struct {
 	own       Compaction
 	base, end wire.Offset
 	// cleanedTo is how far the records below the range, and the parts so far, are cleaned.
@@ -17,10 +17,10 @@ type Mending struct {
 	removedBelow wire.Offset // the highest of the parts so far, but at most end
 }
 
-// NewMending begins to replace the range [base, end) of a log. isFirst means that the log has no
+// NewRepair begins to replace the range [base, end) of a log. isFirst means that the log has no
 // records below the range.
-func NewMending(own Compaction, base, end wire.Offset, isFirst bool) Mending {
-	m := Mending{own: own, base: base, end: end, cleanedTo: own.CleanedTo}
+func NewRepair(own Compaction, base, end wire.Offset, isFirst bool) Repair {
+	m := Repair{own: own, base: base, end: end, cleanedTo: own.CleanedTo}
 	if isFirst {
 		m.cleanedTo = math.MaxInt64
 	}
@@ -28,13 +28,13 @@ func NewMending(own Compaction, base, end wire.Offset, isFirst bool) Mending {
 }
 
 // Next begins to replace the range that follows, after this one was replaced.
-func (m Mending) Next(base, end wire.Offset) Mending {
-	return Mending{own: m.Result(), base: base, end: end, cleanedTo: m.cleanedTo}
+func (m Repair) Next(base, end wire.Offset) Repair {
+	return Repair{own: m.Result(), base: base, end: end, cleanedTo: m.cleanedTo}
 }
 
 // Needed returns how far a source must be cleaned. Otherwise it may send a record whose tombstone
 // or marker this log has removed.
-func (m Mending) Needed() wire.Offset {
+func (m Repair) Needed() wire.Offset {
 	if m.base >= m.own.RemovedBelow {
 		return 0
 	}
@@ -56,7 +56,7 @@ const (
 )
 
 // Add reports whether a part of a source fits, and notes the part if it does.
-func (m *Mending) Add(source Compaction) Fit {
+func (m *Repair) Add(source Compaction) Fit {
 	removed := min(source.RemovedBelow, m.end)
 	if removed <= m.base {
 		removed = 0
@@ -78,14 +78,14 @@ func (m *Mending) Add(source Compaction) Fit {
 // a source has removed, together with the batch. The source is cleaned up to cleanedTo. Such a batch
 // does harm only in a copy that gets no description, which takes its transaction for open. The
 // remedy is that for [SourceIsAhead].
-func (m Mending) MayLackMarkers(cleanedTo wire.Offset) bool {
+func (m Repair) MayLackMarkers(cleanedTo wire.Offset) bool {
 	return cleanedTo > max(m.base, m.cleanedTo)
 }
 
 // Result returns the state of the log after the range was replaced by the parts. A lower CleanedTo
 // and a higher RemovedBelow must be durable before the replacement, and a higher CleanedTo only
 // after it.
-func (m Mending) Result() Compaction {
+func (m Repair) Result() Compaction {
 	return Compaction{
 		CleanedTo: min(m.cleanedTo, max(m.own.CleanedTo, m.end)), CleanedEpoch: m.own.CleanedEpoch,
 		RemovedBelow: max(m.own.RemovedBelow, m.removedBelow),

@@ -15,9 +15,9 @@ import (
 // ErrNoCopy means that no other replica can repair a damaged one.
 var ErrNoCopy = errors.New("no other replica is in sync")
 
-// mender finds out what exactly is damaged in logs that seem to be damaged, and replaces damaged
+// repairWorker finds out what exactly is damaged in logs that seem to be damaged, and replaces damaged
 // segments by the records of other replicas. Its goroutine runs while there is something to do.
-type mender struct {
+type repairWorker struct {
 	d     *Disk
 	ctx   context.Context // ends when the directory is closed
 	stop  context.CancelFunc
@@ -74,8 +74,8 @@ const (
 	failuresToReport = 4
 )
 
-func newMender(d *Disk) *mender {
-	m := &mender{d: d, wake: make(chan struct{}, 1)}
+func newRepairWorker(d *Disk) *repairWorker {
+	m := &repairWorker{d: d, wake: make(chan struct{}, 1)}
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	m.mu.suspicions = map[suspicionKey]*suspicion{}
 	return m
@@ -98,7 +98,7 @@ func (d *Disk) CheckWholeLog(key wire.TopicIDPartition) {
 func (d *Disk) RepairNow() { d.mender.mendDue() }
 
 // add adds a suspicion, unless there is one for the same segment.
-func (m *mender) add(s *suspicion) {
+func (m *repairWorker) add(s *suspicion) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for key, has := range m.mu.suspicions {
@@ -115,7 +115,7 @@ func (m *mender) add(s *suspicion) {
 // mender keeps the suspicion that it has for the segment. If the new suspicion is only for this
 // segment, it is dropped. If it covers the later segments too, it is added for the segments after
 // the damaged one.
-func (m *mender) addLocked(s *suspicion) {
+func (m *repairWorker) addLocked(s *suspicion) {
 	for has := m.mu.suspicions[s.suspicionKey]; has != nil && has.damage != nil; has = m.mu.suspicions[s.suspicionKey] {
 		if !s.coversLaterSegments {
 			return
@@ -134,7 +134,7 @@ func (m *mender) addLocked(s *suspicion) {
 }
 
 // interrupt makes the goroutine end soon. The caller then waits for it with m.ended.
-func (m *mender) interrupt() {
+func (m *repairWorker) interrupt() {
 	m.mu.Lock() // add starts no goroutine from now on
 	defer m.mu.Unlock()
 	m.stop()
@@ -142,7 +142,7 @@ func (m *mender) interrupt() {
 
 // noteVerified counts what a check of a segment has found. If the segment is damaged, noteVerified
 // also adds a suspicion, so that the segment is repaired.
-func (m *mender) noteVerified(r *replica, v storage.Verified) {
+func (m *repairWorker) noteVerified(r *replica, v storage.Verified) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.total.Bytes += v.Bytes
@@ -157,7 +157,7 @@ func (m *mender) noteVerified(r *replica, v storage.Verified) {
 	m.addLocked(&suspicion{suspicionKey: key, damage: v.Damage, end: v.End})
 }
 
-func (m *mender) run() {
+func (m *repairWorker) run() {
 	for {
 		next, ok := m.mendDue()
 		m.mu.Lock()
@@ -179,7 +179,7 @@ func (m *mender) run() {
 
 // mendDue checks and repairs what is due, and returns when the next suspicion is due. ok is false
 // if there is none.
-func (m *mender) mendDue() (next time.Time, ok bool) {
+func (m *repairWorker) mendDue() (next time.Time, ok bool) {
 	for m.ctx.Err() == nil {
 		var first *suspicion
 		var current suspicion
@@ -203,7 +203,7 @@ func (m *mender) mendDue() (next time.Time, ok bool) {
 
 // mend checks a segment that may be damaged, or repairs one that is. The parameter current is a
 // copy of the suspicion.
-func (m *mender) mend(s *suspicion, current suspicion) {
+func (m *repairWorker) mend(s *suspicion, current suspicion) {
 	d := m.d
 	d.mu.RLock()
 	r := d.mu.replicas[s.replica]
@@ -243,7 +243,7 @@ func (m *mender) mend(s *suspicion, current suspicion) {
 
 // isGone checks a damaged segment again before it is repaired or reported. It reports whether the
 // damage is gone, for example because the segment was cut or replaced.
-func (m *mender) isGone(r *replica, base wire.Offset) bool {
+func (m *repairWorker) isGone(r *replica, base wire.Offset) bool {
 	v, isChecked, err := r.log.VerifySegment(base, func(int) error { return m.ctx.Err() })
 	if !isChecked || err != nil {
 		return false
@@ -255,7 +255,7 @@ func (m *mender) isGone(r *replica, base wire.Offset) bool {
 }
 
 // repair replaces the segment that starts at an offset by the records of another replica.
-func (m *mender) repair(r *replica, base wire.Offset) (hasReplaced bool, err error) {
+func (m *repairWorker) repair(r *replica, base wire.Offset) (hasReplaced bool, err error) {
 	return r.log.Repair(base, storage.Repair{Limit: m.d.cleaner.limit(r), Copy: func(q storage.Wanted) (storage.Copied, error) {
 		if m.d.options.CopyRecords == nil {
 			return storage.Copied{}, ErrNoCopy
@@ -265,7 +265,7 @@ func (m *mender) repair(r *replica, base wire.Offset) (hasReplaced bool, err err
 }
 
 // verifyRepaired returns an error if a segment that was replaced is damaged on the disk again.
-func (m *mender) verifyRepaired(r *replica, base wire.Offset) error {
+func (m *repairWorker) verifyRepaired(r *replica, base wire.Offset) error {
 	v, _, err := r.log.VerifySegment(base, func(int) error { return m.ctx.Err() })
 	if err == nil && v.Base == base && v.Damage != nil {
 		err = v.Damage.Err
@@ -274,7 +274,7 @@ func (m *mender) verifyRepaired(r *replica, base wire.Offset) error {
 }
 
 // finish counts and reports a repaired segment.
-func (m *mender) finish(s *suspicion, current suspicion) {
+func (m *repairWorker) finish(s *suspicion, current suspicion) {
 	m.mu.Lock()
 	m.mu.total.Repaired++
 	m.mu.Unlock()
@@ -282,7 +282,7 @@ func (m *mender) finish(s *suspicion, current suspicion) {
 }
 
 // verify checks a segment of which it is not known yet whether it is damaged.
-func (m *mender) verify(r *replica, s *suspicion) {
+func (m *repairWorker) verify(r *replica, s *suspicion) {
 	portionEnd := time.Now()
 	v, more, err := r.log.VerifySegment(s.at, func(int) error {
 		if m.d.options.Schedule == nil {
@@ -313,7 +313,7 @@ func (m *mender) verify(r *replica, s *suspicion) {
 }
 
 // retryLater notes why a segment could not be repaired, and when it is tried again.
-func (m *mender) retryLater(s *suspicion, err error) {
+func (m *repairWorker) retryLater(s *suspicion, err error) {
 	m.mu.Lock()
 	s.err = err
 	if errors.Is(err, storage.ErrNotSealed) {
@@ -336,14 +336,14 @@ func (m *mender) retryLater(s *suspicion, err error) {
 	}
 }
 
-func (m *mender) report(key wire.TopicIDPartition, damage Damage) {
+func (m *repairWorker) report(key wire.TopicIDPartition, damage Damage) {
 	if m.d.options.OnDamage != nil {
 		m.d.options.OnDamage(key, damage)
 	}
 }
 
 // remove removes a suspicion, unless another one has taken its place.
-func (m *mender) remove(s *suspicion) {
+func (m *repairWorker) remove(s *suspicion) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.mu.suspicions[s.suspicionKey] == s {
