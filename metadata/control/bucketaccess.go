@@ -8,7 +8,7 @@ import (
 
 // LacksBucket says that the broker cannot use the bucket of the backup, while most others can. Leaders
 // upload the records, so the backup would lack the partitions that this broker leads.
-var LacksBucket = AsideReason(annotation.AsideForBucket.Key)
+var LacksBucket = DemotionReason(annotation.AsideForBucket.Key)
 
 // BucketAccess says whether a broker can use the bucket of the backup. The zero value means that the
 // broker does not know yet, as after a single failure.

@@ -12,7 +12,7 @@ import (
 
 // DiskFull says that all log directories of the broker have only their reserve left. Below
 // [metadata.LevelOfFullDirectories], one such directory is enough.
-var DiskFull = AsideReason(annotation.AsideForRoom.Key)
+var DiskFull = DemotionReason(annotation.AsideForRoom.Key)
 
 // Fullness is the value of that note.
 type Fullness string

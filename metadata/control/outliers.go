@@ -76,10 +76,10 @@ type brokerHistory struct {
 
 	asideSince time.Time
 	note       SlowNote
-	reason     AsideReason   // FarSlower, OnProbation or ""
-	keptUp     time.Duration // since it was last slow
-	passedAt   time.Time     // the time of the last round, if that found it not slow
-	returnedAt time.Time     // or when it was first seen
+	reason     DemotionReason // FarSlower, OnProbation or ""
+	keptUp     time.Duration  // since it was last slow
+	passedAt   time.Time      // the time of the last round, if that found it not slow
+	returnedAt time.Time      // or when it was first seen
 }
 
 // Judge is called with each round of vitals. They must be those of live brokers only.

@@ -14,10 +14,10 @@ import (
 
 // FarSlower says that the broker is far slower than its peers. Leaders then also leave it out of
 // the ISRs that can spare it.
-var FarSlower = AsideReason(annotation.AsideForSlowness.Key)
+var FarSlower = DemotionReason(annotation.AsideForSlowness.Key)
 
 // OnProbation says that the broker was slow again and again, and has kept up for a while since.
-var OnProbation = AsideReason(annotation.Probation.Key)
+var OnProbation = DemotionReason(annotation.Probation.Key)
 
 // SlowNote is the note of a broker that is set aside for being slow, or is on probation after that.
 type SlowNote struct {
@@ -115,7 +115,7 @@ func NoteKeptUp(m *metadata.Image, id wire.BrokerID, keptUp time.Duration) []met
 }
 
 // demotionOf returns a broker's note with the reason [FarSlower] or [OnProbation], or the reason "".
-func demotionOf(m *metadata.Image, id wire.BrokerID) (SlowNote, AsideReason) {
+func demotionOf(m *metadata.Image, id wire.BrokerID) (SlowNote, DemotionReason) {
 	if note, ok := SlowNoteOf(m, id); ok {
 		return note, FarSlower
 	}

@@ -68,7 +68,7 @@ type Disk struct {
 	scrubber   *scrubber
 	mender     *repairWorker
 	duties     taskWorkers
-	aside      asideDirs
+	aside      quarantinedDirs
 
 	// manifestMu is locked while the manifest is changed. It is locked before mu.
 	manifestMu     sync.Mutex

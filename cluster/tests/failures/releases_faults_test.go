@@ -105,7 +105,7 @@ func dialUnlessMoved(ctx context.Context, address string) (net.Conn, error) {
 func conditions(m *metadata.Image) string {
 	var list []string
 	for b := range m.Brokers {
-		for _, reason := range []control.AsideReason{control.ClockFarOff, control.FarSlower, control.DiskFull} {
+		for _, reason := range []control.DemotionReason{control.ClockFarOff, control.FarSlower, control.DiskFull} {
 			if control.IsAside(m, b.Broker, reason) {
 				list = append(list, fmt.Sprint(b.Broker, " ", reason))
 			}

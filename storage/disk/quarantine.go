@@ -7,9 +7,9 @@ import (
 	"sync"
 )
 
-// asideDirs has the size in bytes of each directory that was set aside, by its path. With this list,
+// quarantinedDirs has the size in bytes of each directory that was set aside, by its path. With this list,
 // a report needs no access to a disk that has none, and which may hang.
-type asideDirs struct{ sync.Map }
+type quarantinedDirs struct{ sync.Map }
 
 // Aside returns the number and the size of the directories that were set aside. Only an operator
 // removes them.

@@ -6,22 +6,22 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// AsideReason is why a broker that works is set aside: it leads only what no other broker can lead. The
+// DemotionReason is why a broker that works is set aside: it leads only what no other broker can lead. The
 // value is the name of a note about the broker.
-type AsideReason string
+type DemotionReason string
 
 // ClockFarOff says that the broker's clock differs from the time that most nodes agree on.
-var ClockFarOff = AsideReason(annotation.AsideForClock.Key)
+var ClockFarOff = DemotionReason(annotation.AsideForClock.Key)
 
 // IsAside reports whether a broker is set aside for a reason.
-func IsAside(m *metadata.Image, id wire.BrokerID, reason AsideReason) bool {
+func IsAside(m *metadata.Image, id wire.BrokerID, reason DemotionReason) bool {
 	_, ok := m.Config(brokerNotes(id))[string(reason)]
 	return ok
 }
 
 // SetAside plans the note that sets a broker aside, or its removal. With the note, the broker gives up
 // each leadership that another member of the ISR can have. They return with the preferred elections.
-func SetAside(m *metadata.Image, id wire.BrokerID, reason AsideReason, isAside bool) []metadata.Record {
+func SetAside(m *metadata.Image, id wire.BrokerID, reason DemotionReason, isAside bool) []metadata.Record {
 	if !isAside {
 		return removeNote(m, id, string(reason))
 	}
