@@ -35,7 +35,7 @@
 //   - The leader proposed an ISR and the response got lost: the high watermark waits for the
 //     members of the proposed ISR and of the present one, until the metadata shows which is in
 //     force (the maximal ISR, KIP-497).
-//   - A replica is throttled (KIP-73): a quota (package storage/pace/bucket) limits how fast it is
+//   - A replica is throttled (KIP-73): a quota (package storage/pace/tokenbucket) limits how fast it is
 //     copied, unless the high watermark waits for it.
 //   - A reassignment adds a replica: the follower pauses between the pieces that it copies, so that
 //     producers are not delayed. [Pacing] makes sure that the copy still ends.

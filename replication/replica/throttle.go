@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/replication"
-	"github.com/kraftgo/kraftgo/storage/pace/bucket"
+	"github.com/kraftgo/kraftgo/storage/pace/tokenbucket"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -22,14 +22,14 @@ type Throttle struct {
 
 	mu struct { // a leaf lock
 		sync.Mutex
-		quota bucket.Quota
+		quota tokenbucket.Quota
 		meter replication.Meter
 	}
 }
 
 func newThrottle(now func() time.Duration) *Throttle {
 	t := &Throttle{now: now}
-	t.mu.quota = bucket.NewQuota()
+	t.mu.quota = tokenbucket.NewQuota()
 	return t
 }
 

@@ -6,14 +6,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/storage/pace/bucket"
+	"github.com/kraftgo/kraftgo/storage/pace/tokenbucket"
 )
 
 // Limiter limits the bytes a second of any number of goroutines together. The zero value limits
 // nothing.
 type Limiter struct {
 	mu      sync.Mutex // a leaf lock
-	quota   bucket.Quota
+	quota   tokenbucket.Quota
 	since   time.Time     // the clock of quota counts from here
 	changed chan struct{} // closed when the rate changes; nil: there is no limit
 }
@@ -26,7 +26,7 @@ func (l *Limiter) SetRate(bytesPerSecond float64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.changed == nil {
-		l.quota, l.since = bucket.NewQuota(), time.Now()
+		l.quota, l.since = tokenbucket.NewQuota(), time.Now()
 	} else {
 		close(l.changed)
 	}

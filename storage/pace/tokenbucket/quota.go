@@ -1,6 +1,6 @@
-// Package bucket has the token bucket that limits the rate of throttled replicas, of cleanings, and
+// Package tokenbucket has the token bucket that limits the rate of throttled replicas, of cleanings, and
 // of moves between log directories. It is pure: the caller passes the time.
-package bucket
+package tokenbucket
 
 import (
 	"math"
