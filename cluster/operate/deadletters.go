@@ -43,6 +43,9 @@ type DeadLetters struct {
 
 // mayMatch reports whether Key chooses a letter whose origin was read. A letter whose key is lost may be a wanted one.
 func (d *DeadLetters) mayMatch(ctx context.Context, l *DeadLetter) bool {
+	if d.Key != nil && l.Record == nil {
+		l.Unsendable += ". So its key is unknown, and may be another one"
+	}
 	return d.Key == nil || l.Record == nil || d.Key(ctx, l.Record.Key)
 }
 
@@ -133,13 +136,18 @@ func (c *Client) EachDeadLetter(ctx context.Context, d DeadLetters, visit func(D
 	if d.Read == nil {
 		d.Read = c.newRecordReader()
 	}
+	if d.sent != nil {
+		if err := c.fitSentLetters(ctx, d, d.sent); err != nil {
+			return err
+		}
+	}
 	goesOn := true
 	for _, r := range d.Ranges {
 		afterPrevious := r.From
 		err := d.Read(ctx, TopicPartition{d.Topic, r.Partition}, r.From, r.End, func(record *kgo.Record) bool {
 			if letter, ok := parseDeadLetter(record, d.Group); ok {
 				letter.afterPrevious, afterPrevious = afterPrevious, letter.Offset+1
-				letter.IsSent = d.sent != nil && d.sent.in(r.Partition).check(&letter)
+				letter.IsSent = d.sent != nil && d.sent.in(r.Partition).has(letter.Offset)
 				goesOn = visit(letter)
 			}
 			return goesOn

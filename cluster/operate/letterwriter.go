@@ -27,7 +27,7 @@ type letterWriter struct {
 // letterRecord is a record to write, and its letter.
 type letterRecord struct {
 	*kgo.Record
-	letter *DeadLetter
+	letter *chosenLetter
 }
 
 // newLetterWriter returns a writer with a client of its own, whose end also ends the attempts to write.
@@ -78,12 +78,12 @@ func (w *letterWriter) newRecord(l DeadLetter) (*kgo.Record, error) {
 }
 
 // flush sends the unflushed records, and returns the letters of those that were acknowledged.
-func (w *letterWriter) flush(ctx context.Context) ([]*DeadLetter, error) {
+func (w *letterWriter) flush(ctx context.Context) ([]*chosenLetter, error) {
 	// An interrupt does not end the wait, since a record whose outcome is unknown would be sent again.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), RequestTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards written and failure, also after a timeout
-	var written []*DeadLetter
+	var written []*chosenLetter
 	var failure error
 	for _, r := range w.unflushed {
 		w.producer.Produce(ctx, r.Record, func(_ *kgo.Record, err error) {

@@ -60,7 +60,7 @@ func (c *Client) ResendDeadLetters(ctx context.Context, d DeadLetters, r Resend)
 		d.Read = c.newRecordReader()
 	}
 	s := &resender{Resend: r, client: c, letters: d, origins: c.NewOrigins(d, r.Target)}
-	s.writers, s.seen, s.originTopics = map[string]*letterWriter{}, map[[sha256.Size]byte]bool{}, map[string]bool{}
+	s.writers, s.isWritten, s.originTopics = map[string]*letterWriter{}, map[[sha256.Size]byte]bool{}, map[string]bool{}
 	defer s.close()
 	if err := s.open(ctx); err != nil {
 		return s.result, err
@@ -86,11 +86,13 @@ type resender struct {
 	Resend
 	client       *Client
 	committer    *kgo.Client
-	letters      DeadLetters // its sent letters include those that are not flushed
-	sent         sentLetters // only those that are acknowledged
+	letters      DeadLetters
+	sent         sentLetters // those whose records are acknowledged
+	planned      sentLetters // also those that are not flushed
 	origins      *Origins
 	writers      map[string]*letterWriter
-	seen         map[[sha256.Size]byte]bool
+	isWritten    map[[sha256.Size]byte]bool // for each record so far
+	duplicates   []*chosenLetter            // since the last flush
 	result       ResendResult
 	originTopics map[string]bool // of the records so far
 
@@ -102,14 +104,11 @@ func (s *resender) open(ctx context.Context) (err error) {
 	if s.sent, err = s.client.fetchSentLetters(ctx, s.letters); err != nil {
 		return err
 	}
-	starts, err := s.client.FindOffsets(ctx, Position{Kind: AtStart}, s.letters.Topic)
-	if err != nil {
+	if err := s.client.fitSentLetters(ctx, s.letters, s.sent); err != nil {
 		return err
 	}
-	for partition, start := range starts[s.letters.Topic] {
-		s.sent.in(partition).addRun(0, start)
-	}
-	if s.letters.sent = s.sent.clone(); s.IsDryRun {
+	s.planned, s.letters.sent = s.sent.clone(), nil
+	if s.IsDryRun {
 		return nil
 	}
 	if s.committer, err = s.client.newSentLettersClient(); err != nil {
@@ -129,18 +128,19 @@ func (s *resender) close() {
 
 // take handles the next letter.
 func (s *resender) take(ctx context.Context, l DeadLetter) error {
-	isLeftOut := s.sent.in(l.Partition).check(&l) && !s.IsAgain
+	l.IsSent = s.sent.in(l.Partition).has(l.Offset)
+	isLeftOut := l.IsSent && !s.IsAgain
 	if !isLeftOut || s.letters.Key != nil {
 		s.origins.Read(ctx, &l)
 	}
 	switch {
 	case ctx.Err() != nil:
 		return WrapError("read the dead letters of group "+s.letters.Group, ctx.Err())
-	case !s.letters.mayMatch(ctx, &l):
+	case !s.letters.mayMatch(ctx, &l), isLeftOut && l.Unsendable != "":
 		return nil
 	case isLeftOut:
 		s.result.SentBefore++
-		s.letters.sent.in(l.Partition).add(&l) // closes the gap before a letter that was sent alone
+		s.planned.in(l.Partition).add(&l) // closes the gap before a letter that was sent alone
 		s.sent.in(l.Partition).add(&l)
 		return nil
 	}
@@ -150,41 +150,60 @@ func (s *resender) take(ctx context.Context, l DeadLetter) error {
 			l.Record, l.Unsendable = nil, err.Error()
 		}
 	}
-	id := l.recordID()
-	isDuplicate := s.seen[id]
-	if s.seen[id] = true; !isDuplicate && s.OnLetter != nil {
-		s.OnLetter(l)
+	c := &chosenLetter{DeadLetter: l, id: l.recordID()}
+	_, isDuplicate := s.isWritten[c.id]
+	if !isDuplicate {
+		s.isWritten[c.id] = false
+		if s.OnLetter != nil {
+			s.OnLetter(l)
+		}
 	}
 	if l.Record != nil {
-		if err := s.plan(&l); err != nil {
+		if err := s.plan(c); err != nil {
 			return err
 		}
 	}
 	switch {
 	case isDuplicate:
-		if s.result.Duplicates++; l.Record != nil {
-			s.sent.in(l.Partition).add(&l) // if the first letter fails, that one stays unsent
-		}
+		s.result.Duplicates++
+		c.Record = nil // there may be many
+		s.duplicates = append(s.duplicates, c)
 	case l.Record == nil:
 		s.result.Unsendable++
 	default:
-		return s.send(ctx, l)
+		return s.send(ctx, c)
 	}
 	return nil
 }
 
-// plan refuses a letter that could not be noted as sent.
-func (s *resender) plan(l *DeadLetter) error {
-	o := s.letters.sent.in(l.Partition)
-	runs := len(o.runs)
-	if o.add(l); len(o.runs) <= runs || s.IsAgain || !o.isFull() {
-		return nil
-	}
-	return refuse("letter %s cannot be noted as sent, since sent and unsent letters alternate %d times in its partition. Send the others too, "+
-		"or remove them with 'kraftgo topic trim'. With --again --partition %d --from offset:%d, the rest is sent without a note", l.RecordPlace, runs, l.Partition, l.Offset)
+// chosenLetter is a letter whose record a call is to send.
+type chosenLetter struct {
+	DeadLetter
+	id      [sha256.Size]byte // of its record
+	isNoted bool              // the notes have space for it
 }
 
-func (s *resender) send(ctx context.Context, l DeadLetter) (err error) {
+// plan refuses a letter that could not be noted as sent, unless the caller accepts that.
+func (s *resender) plan(l *chosenLetter) error {
+	o := s.planned.in(l.Partition)
+	if l.isNoted = o.canAdd(&l.DeadLetter); l.isNoted {
+		o.add(&l.DeadLetter)
+	} else if !s.IsAgain {
+		return refuse("letter %s cannot be noted as sent, since sent and unsent letters alternate %d times in its partition. Send the others too, or remove them with "+
+			"'kraftgo topic trim'. With --again --partition %d --from offset:%d, the rest is sent without a note", l.RecordPlace, len(o.runs), l.Partition, l.Offset)
+	}
+	return nil
+}
+
+// note is called when a letter's record is acknowledged.
+func (s *resender) note(l *chosenLetter) {
+	s.isWritten[l.id] = true
+	if l.isNoted {
+		s.sent.in(l.Partition).add(&l.DeadLetter)
+	}
+}
+
+func (s *resender) send(ctx context.Context, l *chosenLetter) (err error) {
 	topic := cmp.Or(s.Target, l.Origin.Topic)
 	w := s.writers[topic]
 	if w == nil {
@@ -196,7 +215,7 @@ func (s *resender) send(ctx context.Context, l DeadLetter) (err error) {
 		}
 	}
 	s.warn(ctx, l.Origin.Topic, topic)
-	r, err := w.newRecord(l)
+	r, err := w.newRecord(l.DeadLetter)
 	if err != nil {
 		return err
 	}
@@ -204,7 +223,7 @@ func (s *resender) send(ctx context.Context, l DeadLetter) (err error) {
 		s.result.Sent++
 		return nil
 	}
-	w.unflushed = append(w.unflushed, letterRecord{r, &l})
+	w.unflushed = append(w.unflushed, letterRecord{r, l})
 	s.unflushedRecords++
 	s.unflushedBytes += len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
@@ -241,12 +260,17 @@ func (s *resender) flush(ctx context.Context) (err error) {
 	for topic, w := range s.writers {
 		written, writeErr := w.flush(ctx)
 		for _, l := range written {
-			s.sent.in(l.Partition).add(l)
+			s.note(l)
 		}
 		s.result.Sent += len(written)
 		err = cmp.Or(err, s.client.ExplainRefusedWrite(ctx, topic, writeErr))
 	}
-	s.unflushedRecords, s.unflushedBytes = 0, 0
+	for _, l := range s.duplicates {
+		if s.isWritten[l.id] {
+			s.note(l)
+		}
+	}
+	s.duplicates, s.unflushedRecords, s.unflushedBytes = nil, 0, 0
 	if commitErr := s.commit(ctx); commitErr != nil {
 		return errors.Join(err, fmt.Errorf("%w; the next run sends up to %s again", commitErr, plural.Count(min(s.result.Sent, maxUnflushedRecords), "record")))
 	}
@@ -269,7 +293,9 @@ func (l *DeadLetter) recordID() (id [sha256.Size]byte) {
 	if l.Record != nil {
 		fmt.Fprintln(h, len(l.Record.Key))
 		h.Write(l.Record.Key)
+		fmt.Fprintln(h, len(l.Record.Value))
 		h.Write(l.Record.Value)
+		fmt.Fprintf(h, "%q", l.Record.Headers)
 	}
 	h.Sum(id[:0])
 	return id

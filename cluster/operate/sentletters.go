@@ -14,11 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 )
 
 // SentLettersGroup returns the consumer group whose offsets in a dead letter topic say which letters of a share group
-// were sent again. Offsets need no support in the brokers, and mirrors and backups carry them.
-func SentLettersGroup(group string) string { return group + ".sent-letters" }
+// were sent again. Every broker stores offsets, and mirrors and backups carry them.
+func SentLettersGroup(group string) string { return group + admincall.SentLettersSuffix }
 
 const (
 	// maxSentBytes is the default of offset.metadata.max.bytes.
@@ -64,19 +66,28 @@ func (o *sentOffsets) find(offset int64) int {
 	return i
 }
 
-// check reports whether a letter was sent. One that is too new for its offset makes it forget all from there on.
-func (o *sentOffsets) check(l *DeadLetter) bool {
-	i := o.find(l.Offset)
-	if i == len(o.runs) || l.Offset < o.runs[i].from {
-		return false
+func (o *sentOffsets) has(offset int64) bool {
+	i := o.find(offset)
+	return i < len(o.runs) && o.runs[i].from <= offset
+}
+
+// cutAt forgets all offsets from one on.
+func (o *sentOffsets) cutAt(offset int64) {
+	i := o.find(offset)
+	if i < len(o.runs) {
+		from := o.runs[i].from
+		o.runs = o.runs[:i]
+		o.addRun(from, offset)
 	}
-	if l.Timestamp <= o.newest {
-		return true
+}
+
+// canAdd reports whether the metadata of a commit has space for a letter. It leaves some for numbers to grow.
+func (o *sentOffsets) canAdd(l *DeadLetter) bool {
+	if i := o.find(l.afterPrevious - 1); i < len(o.runs) && o.runs[i].from <= l.Offset+1 {
+		return true // it needs no new run
 	}
-	from := o.runs[i].from
-	o.runs = o.runs[:i]
-	o.addRun(from, l.Offset)
-	return false
+	_, metadata := o.encode()
+	return len(metadata) < maxSentBytes-100
 }
 
 // add takes a letter, and the offsets since the group's letter before it, so that those of other groups leave no gaps.
@@ -113,12 +124,6 @@ func (o *sentOffsets) encode() (offset int64, metadata string) {
 		text, at = longer, r.end
 	}
 	return offset, string(text)
-}
-
-// isFull reports whether a further run may not fit. It leaves room for numbers to grow.
-func (o *sentOffsets) isFull() bool {
-	_, metadata := o.encode()
-	return len(metadata) > maxSentBytes-100
 }
 
 // decodeSentOffsets undoes encode. After a reset of the group, which leaves no metadata, the offset alone counts.
@@ -162,6 +167,37 @@ func (c *Client) fetchSentLetters(ctx context.Context, d DeadLetters) (sentLette
 	return sent, nil
 }
 
+// fitSentLetters makes the notes fit the present log. Offsets before its start count as sent. Notes are ahead of the log if
+// that was cut or created again, and would then hide new letters.
+func (c *Client) fitSentLetters(ctx context.Context, d DeadLetters, sent sentLetters) error {
+	starts, startErr := c.FindOffsets(ctx, Position{Kind: AtStart}, d.Topic)
+	ends, err := c.EndOffsets(ctx, true, d.Topic)
+	if err = cmp.Or(startErr, err); err != nil {
+		return err
+	}
+	for _, r := range d.Ranges {
+		o, start, end := sent.in(r.Partition), starts[d.Topic][r.Partition], ends[d.Topic][r.Partition]
+		firstNewer := func(from, until int64) (offset int64) {
+			offset = until
+			err = cmp.Or(err, d.Read(ctx, TopicPartition{d.Topic, r.Partition}, from, until, func(record *kgo.Record) bool {
+				if record.Timestamp.UnixMilli() > o.newest {
+					offset = record.Offset
+				}
+				return offset == until
+			}))
+			return offset
+		}
+		// A sent letter ends the last run, so one record shows whether the notes are about this log.
+		if n := len(o.runs); n > 0 && o.runs[n-1].end > start {
+			if last := o.runs[n-1].end - 1; last >= end || firstNewer(last, last+1) == last {
+				o.cutAt(firstNewer(start, end))
+			}
+		}
+		o.addRun(0, start)
+	}
+	return err
+}
+
 // newSentLettersClient returns a client for commitSentLetters.
 func (c *Client) newSentLettersClient() (*kgo.Client, error) {
 	versions := kversion.Stable()
@@ -170,12 +206,15 @@ func (c *Client) newSentLettersClient() (*kgo.Client, error) {
 }
 
 func commitSentLetters(ctx context.Context, client *kgo.Client, d DeadLetters, sent sentLetters) error {
+	if len(d.Ranges) == 0 {
+		return nil
+	}
 	request := kmsg.NewPtrOffsetCommitRequest()
 	request.Group, request.RetentionTimeMillis = SentLettersGroup(d.Group), sentRetention.Milliseconds()
 	topic := kmsg.OffsetCommitRequestTopic{Topic: d.Topic}
-	for partition, o := range sent {
-		offset, metadata := o.encode()
-		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: partition, Offset: offset, Metadata: &metadata})
+	for _, r := range d.Ranges { // another call may be sending those of other partitions
+		offset, metadata := sent.in(r.Partition).encode()
+		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: r.Partition, Offset: offset, Metadata: &metadata})
 	}
 	request.Topics = append(request.Topics, topic)
 	response, err := request.RequestWith(ctx, client)

@@ -22,10 +22,14 @@ func TestSentOffsetsAreASetThatSurvivesACommit(t *testing.T) {
 			for offset := l.afterPrevious; offset <= l.Offset; offset++ {
 				isSent[offset] = true
 			}
+			if cut := random.IntN(600); cut < len(isSent) {
+				o.cutAt(int64(cut))
+				clear(isSent[cut:])
+			}
 			o = decodeSentOffsets(o.encode())
 		}
 		for offset, want := range isSent {
-			if got := o.check(letterAt(int64(offset), 1)); got != want {
+			if got := o.has(int64(offset)); got != want {
 				t.Fatalf("%+v: offset %d is sent: %t, want %t", o, offset, got, want)
 			}
 		}
@@ -35,24 +39,12 @@ func TestSentOffsetsAreASetThatSurvivesACommit(t *testing.T) {
 	}
 }
 
-func TestLettersOfARecreatedTopicAreNotSent(t *testing.T) {
-	t.Parallel()
-	o := decodeSentOffsets(10, "100 5 5")
-	if !o.check(letterAt(2, 100)) || o.check(letterAt(3, 101)) {
-		t.Error("want only the letter that is as old as the commit to be sent")
-	}
-	o.add(letterAt(3, 200))
-	if o.check(letterAt(4, 150)) || o.check(letterAt(16, 150)) || !o.check(letterAt(2, 100)) {
-		t.Errorf("got %+v, want that the offsets behind the new letter are forgotten", o)
-	}
-}
-
 func FuzzSentOffsets(f *testing.F) {
 	f.Add(int64(10), "100 5 5")
 	f.Add(int64(-1), "")
 	f.Fuzz(func(t *testing.T, offset int64, metadata string) {
 		o := decodeSentOffsets(offset, metadata)
-		if again := decodeSentOffsets(o.encode()); !o.isFull() && !slices.Equal(again.runs, o.runs) {
+		if again := decodeSentOffsets(o.encode()); len(metadata) < maxSentBytes/2 && !slices.Equal(again.runs, o.runs) {
 			t.Errorf("got %v after a commit of %v", again.runs, o.runs)
 		}
 	})

@@ -98,3 +98,7 @@ func decodeRegistryResponse(text string) (RegistryResponse, error) {
 	}
 	return RegistryResponse{status, []byte(body)}, nil
 }
+
+// SentLettersSuffix ends the name of a consumer group whose offsets only say which dead letters were sent again. No
+// consumer reads in it, so it has no lag.
+const SentLettersSuffix = ".sent-letters"

@@ -5,6 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -81,10 +85,55 @@ func TestResendRefusesWhatItCannotRemember(t *testing.T) {
 			`{"key":"__dlq.errors.offset","value":"%[2]d"},{"key":"__dlq.errors.group","value":%[4]q}]}`+"\n", i%2, i, q.Topic, q.Group)
 	}
 	sh.Must(t, letters.String(), "produce", q.Letters, "--input", "json")
+	q.Must(fmt.Sprint("group resend GROUP --to-topic TOPIC --yes --from offset:", n-1))
 	q.Want("group resend GROUP --to-topic TOPIC --key 1", 2, "cannot be noted as sent")
 	q.Want("group resend GROUP --to-topic TOPIC --key 1 --yes", 2, "cannot be noted as sent", "Send the others too")
+	q.Must("topic create TOPIC-other")
+	q.Must("group resend GROUP --to-topic TOPIC-other --key 1 --again --yes") // keeps the note of the last letter
 	q.Must("group resend GROUP --to-topic TOPIC --yes")
 	if got := q.Must(`consume TOPIC --from start --until end --format %v`); commandtest.Sorted(got) != commandtest.Sorted(commandtest.NumberedLines(0, n)) {
 		t.Errorf("got %d records, want each of %d once", strings.Count(got, "\n"), n)
+	}
+}
+
+func TestNoLetterIsSentWithoutItsRecord(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	q := sh.NewQueue(t)
+	q.UseDeadLetters("true")
+	wantSent := func(when, want string) {
+		t.Helper()
+		var got []bool
+		for _, l := range commandtest.Parse[[]commandtest.Letter](t, q.Must("group dead-letters GROUP --format json")) {
+			got = append(got, l.IsSent)
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("%s: the letters are sent: %v, want %s", when, got, want)
+		}
+	}
+	for _, tenant := range []string{"ann", "ann", "bob"} {
+		q.WriteLetter("refresh", "TOPIC", 0, "--header", "tenant="+tenant)
+	}
+	q.Must("topic create TOPIC-compacted --config cleanup.policy=compact")
+	q.Want("group resend GROUP --to-topic TOPIC-compacted --yes", 2, "INVALID_RECORD")
+	wantSent("after a refused write", "[false false false]")
+	q.Want("group resend GROUP --to-topic TOPIC --yes", 0, "sent 2 records", "left out 1 further letter")
+	wantSent("after a run", "[true true true]")
+
+	// A commit that comes late for a deleted topic, or an unclean election, leaves notes about another log.
+	client, err := kadm.NewOptClient(kgo.SeedBrokers(sh.Getenv("KRAFTGO_BOOTSTRAP_SERVER")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	for _, end := range []int64{3, 100} {
+		var stale kadm.Offsets
+		stale.Add(kadm.Offset{Topic: q.Letters, At: end, LeaderEpoch: -1, Metadata: "1000"})
+		if err := client.CommitAllOffsets(t.Context(), operate.SentLettersGroup(q.Group), stale); err != nil {
+			t.Fatal(err)
+		}
+		q.Want("group resend GROUP --to-topic TOPIC --from offset:2 --yes", 0, "sent 1 record ")
+		wantSent("after stale notes", "[false false true]")
 	}
 }
