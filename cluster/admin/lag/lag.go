@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -178,6 +180,7 @@ func (m *Monitor) measure(ctx context.Context) (_ []Lag, offsets int, _ error) {
 	if err != nil {
 		return nil, len(committed), err
 	}
+	committed = slices.DeleteFunc(committed, func(c groups.CommittedOffset) bool { return strings.HasSuffix(c.Group, admincall.SentLettersSuffix) })
 	uncommitted := uncommittedPartitions(image, assignments, committed)
 	unread := m.askLeaders(ctx, image, append(slices.Clip(committed), uncommitted...))
 	now := m.opts.Now()

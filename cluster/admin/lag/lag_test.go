@@ -76,6 +76,7 @@ func TestLagsByGroupAndTopic(t *testing.T) {
 			groups.CommittedOffset{Group: "g", Topic: "a", Partition: 2, Offset: now - 500},
 			groups.CommittedOffset{Group: "g", Topic: "b", Partition: 1, Offset: now},
 			groups.CommittedOffset{Group: "h", Topic: "b", Partition: 1, Offset: now - 7},
+			groups.CommittedOffset{Group: "h.sent-letters", Topic: "b", Partition: 1, Offset: now - 7},
 			groups.CommittedOffset{Group: "i", Topic: "b", Partition: 3, Offset: now - 7},
 			groups.CommittedOffset{Group: "i", Topic: "deleted", Partition: 0, Offset: 1},
 		))
