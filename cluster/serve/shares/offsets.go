@@ -19,6 +19,8 @@ type Status struct {
 	// IsComplete is false if the leader has not answered. The records that were never delivered are not
 	// counted then.
 	IsComplete bool `json:"-"`
+	// Unstable counts the offsets from the first open transaction on, which the lag of a read_committed group leaves out.
+	Unstable int64 `json:"-"`
 	admincall.SharePartition
 }
 
@@ -60,6 +62,7 @@ func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Statu
 				continue
 			}
 			if c.ReadsCommitted {
+				status.Unstable = int64(at.End - at.Stable)
 				at.End = at.Stable
 			}
 			status.Counts = p.Count(now, at.Start, at.End)

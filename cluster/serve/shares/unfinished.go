@@ -94,8 +94,8 @@ func (s *Service) lagsHere(ctx context.Context, group string, topics []wire.Topi
 	lags := make([]int64, len(topics))
 	for _, status := range s.Statuses(ctx, []groups.SharedBy{{Group: group, States: states}})[0] {
 		switch lag := &lags[slices.Index(topics, status.Partition.Topic)]; {
-		case status.Lag() > 0:
-			*lag = max(*lag, 0) + status.Lag()
+		case status.Lag()+status.Unstable > 0:
+			*lag = max(*lag, 0) + status.Lag() + status.Unstable
 		case *lag == 0 && !status.IsComplete && status.Start >= 0:
 			*lag = UnknownLag
 		}

@@ -151,4 +151,10 @@ func TestNoPartitionsAreAddedWhileAnOrderedQueueHasUnfinishedRecords(t *testing.
 	if got := grow("t", 3); got != "<nil> " {
 		t.Errorf("without lag: got %s, want success", got)
 	}
+	open := s.newClient(kgo.TransactionalID("open"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	s.check(open.BeginTransaction())
+	s.check(open.ProduceSync(s.ctx, &kgo.Record{Topic: "t", Key: []byte("a")}).FirstErr())
+	if got := grow("t", 4); !strings.Contains(got, want) {
+		t.Errorf("with an open transaction: got %s, want %q", got, want)
+	}
 }
