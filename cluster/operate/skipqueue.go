@@ -82,7 +82,14 @@ func (c *Client) planQueueSkip(ctx context.Context, g GroupDescription, q SkipQu
 	if settings, err := c.Settings(ctx, Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: g.Group}, deadLetterTopicSetting); err == nil {
 		s.Queue.IsDropped = *cmp.Or(settings[0].Value, new("")) == ""
 	}
-	s.Queue.Standing, err = c.actOnRecord(ctx, s, admincall.ShowRecord)
+	if s.Queue.Standing, err = c.actOnRecord(ctx, s, admincall.ShowRecord); err != nil || s.Queue.Deliveries > 0 {
+		return s, err
+	}
+	// The letter of an aborted record would have its content, and a resend would publish that.
+	committed, err := reader.first(ctx, reader.committed, s.Offset, min(s.Offset+1, bounds.stable))
+	if err == nil && committed == nil {
+		err = refuse("offset %d of %s is in a transaction that is aborted or still open, and no member has got it. Leave the offset out to see the group's next record", s.Offset, s.at())
+	}
 	return s, err
 }
 

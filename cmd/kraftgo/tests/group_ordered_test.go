@@ -2,6 +2,7 @@ package tests
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,6 +85,16 @@ func TestAnOperatorSkipsOrRetriesARecordOfAQueue(t *testing.T) {
 	poll("ship")
 	q.Want("group skip GROUP TOPIC:0 --offset 0 --yes", 2, "already finished")
 	q.Want("group skip GROUP TOPIC:0 --offset 3", 2, "has no offset 3")
+
+	producer, err := kgo.NewClient(kgo.SeedBrokers(sh.Getenv("KRAFTGO_BOOTSTRAP_SERVER")), kgo.TransactionalID("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(t.Context(), &kgo.Record{Topic: q.Topic}).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	q.Want("group skip GROUP TOPIC:0 --offset 3 --yes", 2, "is aborted or still open")
 }
 
 func TestARecordThatCannotBeWrittenHasFailed(t *testing.T) {
