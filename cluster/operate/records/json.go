@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+	jsonv1 "github.com/go-json-experiment/json/v1"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -59,7 +60,11 @@ func (o *JSONValue) UnmarshalJSON(text []byte) error {
 func (o JSONValue) MarshalJSON() ([]byte, error) { return o, nil }
 
 // lineOptions leave a value that is no string as it is, with half surrogate pairs and names that it has twice.
-var lineOptions = json.JoinOptions(json.RejectUnknownMembers(true), json.MatchCaseInsensitiveNames(true), jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+var lineOptions = json.JoinOptions(
+	jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true), json.RejectUnknownMembers(true),
+	json.MatchCaseInsensitiveNames(true), jsonv1.MatchCaseSensitiveDelimiter(true), // _key is not the key
+	jsonv1.MergeWithLegacySemantics(true), // a second list of headers does not replace the first unnoticed
+)
 
 // readJSON sets the fields of out from a line. A key, a partition or a timestamp that is not in the
 // line stays as it is in out. If the line has no value, the value of out becomes nil. Headers are

@@ -172,6 +172,8 @@ func TestNoInputIsMisread(t *testing.T) {
 		{"an array", "[{\"key\":\"k\"}]\n", json, "", "jq -c .[]"},
 		{"a field that is there twice", `{"value":"v","value":"w"}`, json, "", "twice"},
 		{"an unknown field", `{"price": 1}`, json, "", `unknown field "price"; put your own data into value or headers`},
+		{"a name with an underscore", `{"_key":"k"}`, json, "", `unknown field "_key"`},
+		{"headers twice", `{"headers":[{"key":"a","value":"1"}],"headers":[{"key":"b","value":"2"}]}`, json, "", "twice"},
 		{"names with capitals", `{"Key":"k","VALUE":"v"}`, json, "k=v", ""},
 		{"a value with a field twice, and half a pair", `{"value":{"a":1,"a":"\ud83d"}}`, json, `={"a":1,"a":"\ud83d"}`, ""},
 		{"a header without quotes", `{"headers":[{"key":1}]}`, json, "", "headers.0.key is a number, and is to be a string"},
