@@ -289,7 +289,7 @@ func (f *findings) noteUnchecked(o *Observations) {
 	if len(hidden) > 0 {
 		slices.Sort(hidden)
 		*f = append(*f, Problem{Severity: Warning, Kind: "settings-hidden", Broker: NoBroker, Topics: hidden,
-			Text: "not checked: the settings of " + formatTopics(hidden), Why: "the user of this client may not describe them",
+			Text: "not checked: the settings of " + formatTopics(hidden), Why: "a broker did not answer, or the user of this client may not describe them",
 			Next: "'kraftgo acl grant USER describe-configs topic \"*\"' allows it"})
 	}
 	if len(unmeasured) > 0 {

@@ -294,8 +294,12 @@ func (h *Health) assessQuorum(s *Survey) {
 			Text: "one broker votes in the metadata quorum: while it is down, nothing can be changed; in a cluster of three or more brokers, three vote"})
 	}
 	if silent := s.silentVoters(); s.QuorumErr == nil && len(silent) > 0 && voters-len(silent) <= voters/2+1 {
-		h.add(Problem{Kind: VotersDown, Severity: Warning, Broker: NoBroker,
-			Text: fmt.Sprintf("the metadata quorum lacks %d of its %s: if one more fails, nothing can be changed", len(silent), plural.Count(voters, "voter")),
+		severity, effect := Warning, "if one more fails, nothing can be changed"
+		if voters-len(silent) <= voters/2 { // the controller has not noticed that yet
+			severity, effect = Critical, "nothing can be changed"
+		}
+		h.add(Problem{Kind: VotersDown, Severity: severity, Broker: NoBroker,
+			Text: fmt.Sprintf("the metadata quorum lacks %d of its %s: %s", len(silent), plural.Count(voters, "voter"), effect),
 			Why:  "these nodes do not answer: " + FormatIDs(silent), Next: "start them before you stop any other voter; 'kraftgo cluster quorum' lists the voters"})
 	}
 }

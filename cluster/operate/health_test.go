@@ -68,6 +68,8 @@ func TestHealthNamesEachFault(t *testing.T) {
 		}, want: "...broker-fenced of 2: ...; 1 of its partitions has no leader...with other addresses than broker 4 has...--broker-id 2 --replace..."},
 		{name: "a fenced voter", change: func(s *Survey) { s.Brokers[1].State = StateFenced },
 			want: "warning voters-down of -1: the metadata quorum lacks 1 of its 3 voters: if one more fails, nothing can be changed; ...do not answer: 2; start them..."},
+		{name: "two voters that have just failed", change: func(s *Survey) { s.Brokers[1].Unreachable, s.Brokers[2].Unreachable = true, true },
+			want: "critical voters-down of -1: the metadata quorum lacks 2 of its 3 voters: nothing can be changed; ..."},
 		{name: "a voter that is no broker and is silent", change: func(s *Survey) {
 			now := time.Now()
 			s.Quorum.Replicas[0].LastFetch = now
