@@ -34,29 +34,31 @@ type Group struct {
 	Members  int       `json:"members"`
 }
 
-// Groups returns all groups, sorted by name.
+// Groups returns all groups, sorted by name. If a broker does not answer, it returns those of the others with the error.
 func (c *Client) Groups(ctx context.Context) ([]Group, error) {
-	groups, err := c.listGroups(ctx)
-	if err != nil {
-		return nil, err
-	}
+	groups, listErr := c.listGroups(ctx)
 	counts, err := c.CountMembers(ctx, groups...)
+	if err != nil {
+		return nil, cmp.Or(listErr, err)
+	}
 	for i := range groups {
 		groups[i].Members = counts[groups[i].Group]
 	}
-	return groups, err
+	return groups, listErr
 }
 
 // listGroups is Groups without the number of members.
-func (c *Client) listGroups(ctx context.Context) ([]Group, error) {
+func (c *Client) listGroups(ctx context.Context) (_ []Group, failure error) {
 	out := []Group{}
 	for _, shard := range c.kafka.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
-		if shard.Err != nil {
-			return nil, WrapError("list groups", shard.Err)
+		response, _ := shard.Resp.(*kmsg.ListGroupsResponse)
+		err := shard.Err
+		if err == nil {
+			err = kerr.ErrorForCode(response.ErrorCode)
 		}
-		response := shard.Resp.(*kmsg.ListGroupsResponse)
-		if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
-			return nil, WrapError("list groups", err)
+		if err != nil {
+			failure = cmp.Or(failure, WrapError("list groups", err))
+			continue
 		}
 		for _, g := range response.Groups {
 			groupType := GroupType(strings.ToLower(g.GroupType))
@@ -67,7 +69,7 @@ func (c *Client) listGroups(ctx context.Context) ([]Group, error) {
 		}
 	}
 	slices.SortFunc(out, func(a, b Group) int { return strings.Compare(a.Group, b.Group) })
-	return out, nil
+	return out, failure
 }
 
 // GroupDescription is a group with its members and its committed offsets.
@@ -146,12 +148,12 @@ type GroupPartition struct {
 // DescribeGroups describes groups, in the order of names. It is an error if one does not exist.
 func (c *Client) DescribeGroups(ctx context.Context, names ...string) ([]GroupDescription, error) {
 	groups, err := c.listGroups(ctx)
-	if err != nil {
-		return nil, err
-	}
 	chosen := make([]Group, 0, len(names))
 	for _, name := range names {
 		i, found := slices.BinarySearchFunc(groups, name, func(g Group, name string) int { return strings.Compare(g.Group, name) })
+		if !found && err != nil { // it may be at a broker that has not answered
+			return nil, err
+		}
 		if !found {
 			return nil, c.refuseUnlistedGroup(ctx, name)
 		}

@@ -19,6 +19,8 @@ type GroupLag struct {
 	Records int64 `json:"lag"` // that the group has not read, in all partitions with a committed offset
 	// IsPartial says that the lag of some partitions is not known, so that Records is a lower bound.
 	IsPartial bool `json:"partial,omitempty"`
+	// HasNoOffsets says that the group has no partition at all, as after a consumer that has failed at its first record.
+	HasNoOffsets bool `json:"noOffsets,omitempty"`
 	// BehindMillis is the age of the oldest record that the group has not read. It is 0 if the
 	// group has read all records, or if the age is not known.
 	BehindMillis int64 `json:"behindMillis"`
@@ -76,6 +78,7 @@ func (g GroupDescription) Lag() GroupLag { return sumLag(g.Offsets) }
 
 // sumLag returns the lag of a group in these partitions together.
 func sumLag(partitions []GroupPartition) (sum GroupLag) {
+	sum.HasNoOffsets = len(partitions) == 0
 	var oldest backlog.Oldest
 	for _, p := range partitions {
 		sum.Uncommitted += p.Uncommitted

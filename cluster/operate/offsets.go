@@ -224,6 +224,13 @@ func (c *Client) findNewOffsets(ctx context.Context, group string, r OffsetReset
 	if r.Shift == 0 {
 		out.asked = wanted
 	}
+	for _, topic := range r.Topics {
+		for _, p := range r.Partitions {
+			if _, ok := wanted[topic][p]; !ok && r.Shift != 0 {
+				return out, refuse("group %s has no committed offset to move in %s. Leave that partition out, or reset it to a place", group, TopicPartition{topic, p})
+			}
+		}
+	}
 	out.fitted, err = c.fitOffsets(ctx, wanted, r.Partitions)
 	return out, err
 }

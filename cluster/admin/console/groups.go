@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -104,7 +103,7 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 			copy(row[behind+1:], shareCells(l.Share))
 		}
 		switch {
-		case !ok || row[lag].number == math.Inf(-1) && l == (operate.GroupLag{}): // a group without partitions has no lag
+		case !ok || l.HasNoOffsets:
 		case l.IsPartial && l.Records == 0: // the list may know more, since it does not wait for every leader
 		default:
 			row[lag], row[behind] = lagCell(l), behindCell(l)
@@ -116,7 +115,7 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 func lagCell(l operate.GroupLag) cell {
 	c := count(l.Records)
 	switch c.isPartial = l.IsPartial || l.Uncommitted > 0; {
-	case l.IsPartial && l.Records == 0:
+	case l.HasNoOffsets, l.IsPartial && l.Records == 0:
 		return unknown
 	case l.IsPartial:
 		c.Text = "at least " + c.Text
@@ -130,7 +129,7 @@ func lagCell(l operate.GroupLag) cell {
 func behindCell(l operate.GroupLag) cell {
 	c := age(l.BehindMillis)
 	switch {
-	case l.IsBehindUnknown:
+	case l.HasNoOffsets, l.IsBehindUnknown:
 		return unknown
 	case l.IsBehindPartial:
 		c.Text = "at least " + c.Text

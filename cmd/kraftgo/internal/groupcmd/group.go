@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
@@ -89,23 +90,27 @@ func groupList(c *cli.Context) error {
 		return err
 	}
 	return connection.WithReading(c, func(s *connection.Session) error {
-		groups, err := s.Cluster.Groups(s.Ctx)
-		if err != nil {
-			return err
+		groups, listErr := s.Cluster.Groups(s.Ctx)
+		if listErr != nil && len(groups) == 0 {
+			return listErr
+		}
+		if listErr != nil {
+			listErr = exit.Refuse("these are not all groups, and 'kraftgo cluster health' may show why: %w", listErr)
 		}
 		if len(groups) == 0 {
 			rights.WarnOfHiddenItems(c, s, "describe group GROUP")
 		}
 		if c.Bool("lag") {
-			return printLags(c, s, groups)
+			return cmp.Or(listErr, printLags(c, s, groups))
 		}
 		s.StopNotice()
-		return output.PrintData(c, groups, func(t *output.Table) {
+		err := output.PrintData(c, groups, func(t *output.Table) {
 			t.AddRow("GROUP", "TYPE", "STATE", "MEMBERS")
 			for _, g := range groups {
 				t.AddRow(g.Group, g.Type, g.State, g.Members)
 			}
 		})
+		return cmp.Or(err, listErr)
 	})
 }
 

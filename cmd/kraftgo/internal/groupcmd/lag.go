@@ -63,6 +63,9 @@ func printLags(c *cli.Context, s *connection.Session, groups []operate.Group) er
 
 // lagCells returns the cells LAG and BEHIND. A figure that lacks some partitions is never a bare number.
 func lagCells(lag operate.GroupLag) (records, behind string) {
+	if lag.HasNoOffsets {
+		return "", ""
+	}
 	records = output.SumText(lag.Records, lag.IsPartial)
 	if !lag.IsPartial && lag.Uncommitted > 0 {
 		records = fmt.Sprintf("%d..%d", lag.Records, lag.Records+lag.Uncommitted)
