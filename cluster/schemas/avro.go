@@ -97,7 +97,7 @@ func (d *avroDecoder) decode(data []byte) ([]byte, error) {
 	// since such a record counts as a value, and so does each of its fields.
 	d.valuesLeft = min(4*len(data)+1<<16, d.output.textLimit()/2) // a value has two characters at least
 	var value any
-	var options []avro.Opt
+	options := []avro.Opt{avro.AliasInput()} // the value is printed before decode returns
 	if d.output.unionBranches || d.output.isExact {
 		options = append(options, avro.TaggedUnions())
 	}
