@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/cluster/operate/problems"
+	"github.com/kraftgo/kraftgo/cluster/report/problems"
 )
 
 // publish makes a report available to the health check, and adds its metrics. It must be called

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/cluster/operate/problems"
+	"github.com/kraftgo/kraftgo/cluster/report/problems"
 )
 
 func init() { assessWith(problems.Clock, (*Health).assessClocks) }

@@ -3,7 +3,7 @@ package operate
 import (
 	"fmt"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 

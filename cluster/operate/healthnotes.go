@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/problems"
+	"github.com/kraftgo/kraftgo/cluster/report/problems"
 	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 )
 
 func TestHealthNotesRestorePointsFarOutsideTheWindow(t *testing.T) {

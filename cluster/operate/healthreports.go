@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/problems"
+	"github.com/kraftgo/kraftgo/cluster/report/problems"
 )
 
 // assessments has the function that finds the problems in each of [problems.Reports].

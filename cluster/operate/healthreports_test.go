@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/cluster/operate/problems"
+	"github.com/kraftgo/kraftgo/cluster/report/problems"
 )
 
 func TestTheAdviceForAFullDiskWorksWithoutAnAgreedTime(t *testing.T) {

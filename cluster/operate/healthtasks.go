@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/problems"
+	"github.com/kraftgo/kraftgo/cluster/report/problems"
 	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )

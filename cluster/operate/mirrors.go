@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
+	"github.com/kraftgo/kraftgo/cluster/report/admincall"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 

@@ -29,7 +29,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/root"
 )
 
-//go:generate go test ../../cluster/operate/problems -run Reference -write-reference
+//go:generate go test ../../cluster/report/problems -run Reference -write-reference
 //go:generate go test ./internal/root ../../metadata/config ../../metadata/condition ../../cluster/tests/protocol -run Test(Command|Index|Conditions|Settings|Metrics)Reference -write-reference
 
 // version and commit are set by the release build (-ldflags "-X main.version=..."). If one is "",

@@ -19,7 +19,7 @@ var layers = []struct{ name, patterns string }{
 	{"coordinators", "coordinator"},
 	{"metadata", "metadata"},
 	{"clients and shared libraries", `cluster/auth cluster/bounds cluster/buildinfo cluster/host
-		cluster/measure cluster/operate cluster/schemas cluster/security`},
+		cluster/measure cluster/operate cluster/report cluster/schemas cluster/security`},
 	{"parts of a node", "cluster/* cluster/node/* cluster/schemas/registry"},
 	{"request handlers", "cluster/serve/api"},
 	{"node", "cluster cluster/node cluster/node/laststart cluster/node/protection"},

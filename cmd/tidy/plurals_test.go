@@ -10,7 +10,7 @@ import (
 )
 
 // foldersWithMessages have text that people read. The folders below them count too.
-var foldersWithMessages = []string{"cmd/kraftgo", "cluster/operate", "cluster/mirror", "cluster/admin/console", "metadata/control"}
+var foldersWithMessages = []string{"cmd/kraftgo", "cluster/operate", "cluster/report", "cluster/mirror", "cluster/admin/console", "metadata/control"}
 
 // fixedPlural matches a count in a format that is followed by a plural, perhaps with an adjective.
 var fixedPlural = regexp.MustCompile(`%d ((more|other|further|valid|open|dead|live) )?` +
@@ -32,7 +32,7 @@ var allowedPlurals = map[string][]string{
 	"metadata/control/reassign.go":              {"must keep %d replicas"},
 
 	// Released brokers send this sentence, and scripts search for this line of the tool.
-	"cluster/operate/admincall/reasons.go":       {"%d replicas are in sync"},
+	"cluster/report/admincall/reasons.go":        {"%d replicas are in sync"},
 	"cmd/kraftgo/internal/standincmd/brokers.go": {"Expected %d brokers"},
 
 	// The text is a value in a structured log line.

@@ -12,7 +12,7 @@ import (
 
 // textDecoders has the functions that may match the text of an error, each with the reason.
 var textDecoders = map[string]string{
-	"cluster/operate/admincall.CauseOf":             "released brokers send a fault only as a sentence",
+	"cluster/report/admincall.CauseOf":              "released brokers send a fault only as a sentence",
 	"cluster/operate/records.JSONReason":            "encoding/json has no type for an unknown field",
 	"cluster/schemas/protobuf.isExplicitMapEntry":   "protocompile has no type for this error",
 	"cmd/kraftgo/internal/declare.parseSyntaxError": "the YAML library has no type for a syntax error",

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
+	"github.com/kraftgo/kraftgo/cluster/report/clientreport"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
+	"github.com/kraftgo/kraftgo/cluster/report/clientreport"
 )
 
 // metric is one value for all series with a name.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
+	"github.com/kraftgo/kraftgo/cluster/report/clientreport"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )

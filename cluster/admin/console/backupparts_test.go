@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 )
 
 func TestTheSummaryOfTheBackupShowsRareStates(t *testing.T) {

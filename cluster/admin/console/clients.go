@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
+	"github.com/kraftgo/kraftgo/cluster/report/clientreport"
 )
 
 // clientParts returns parts that show one answer of the brokers. The first has the notes about what is missing.

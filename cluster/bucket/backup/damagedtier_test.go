@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 

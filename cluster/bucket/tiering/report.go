@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 )
 
 // Stats returns the state of the tiers of this broker.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin/clients"
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
-	"github.com/kraftgo/kraftgo/cluster/operate/clientreport"
+	"github.com/kraftgo/kraftgo/cluster/report/admincall"
+	"github.com/kraftgo/kraftgo/cluster/report/clientreport"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"

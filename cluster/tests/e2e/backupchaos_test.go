@@ -23,7 +23,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/cluster/tests/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/tcpproxy"
 )

@@ -21,7 +21,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/operate/admincall"
+	"github.com/kraftgo/kraftgo/cluster/report/admincall"
 	"github.com/kraftgo/kraftgo/cluster/tests/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/acked"
 	"github.com/kraftgo/kraftgo/storage/base/platform"

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/cluster/operate/backupstatus"
+	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 )
 
 func TestTheRestoreOfATopicEndsWhenAllItsBrokersAreReplaced(t *testing.T) {

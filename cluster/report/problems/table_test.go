@@ -125,5 +125,5 @@ func TestConstantsReference(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reference.Check(t, "../zz_problemkinds.go", string(source))
+	reference.Check(t, "../../operate/zz_problemkinds.go", string(source))
 }
