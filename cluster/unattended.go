@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/broker/logqueue"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/host/ports"
-	"github.com/kraftgo/kraftgo/cluster/node/logqueue"
 	"github.com/kraftgo/kraftgo/cluster/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata/config"

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
 	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/node/placement"
+	"github.com/kraftgo/kraftgo/cluster/broker/placement"
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/serve/api"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/broker/clock"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/cluster/node/clock"
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )

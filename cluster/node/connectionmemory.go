@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/node/settings"
+	"github.com/kraftgo/kraftgo/cluster/broker/settings"
 	"github.com/kraftgo/kraftgo/cluster/node/sockets"
 	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 )

@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/node/settings"
+	"github.com/kraftgo/kraftgo/cluster/broker/settings"
 	"github.com/kraftgo/kraftgo/cluster/node/sockets"
 )
 

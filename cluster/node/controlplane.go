@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"

@@ -4,8 +4,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/kraftgo/kraftgo/cluster/broker/settings"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
-	"github.com/kraftgo/kraftgo/cluster/node/settings"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage/disk"
 )

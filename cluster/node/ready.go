@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/serve/api"
 	"github.com/kraftgo/kraftgo/metadata"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/node/protection"
 	"github.com/kraftgo/kraftgo/cluster/node/sockets"
 	"github.com/kraftgo/kraftgo/metadata"

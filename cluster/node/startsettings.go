@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/broker/settings"
 	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
-	"github.com/kraftgo/kraftgo/cluster/node/settings"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions"
 	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"

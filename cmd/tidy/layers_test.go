@@ -109,7 +109,7 @@ func TestImportViolationsAreFound(t *testing.T) {
 		{"cmd/kraftgo/internal/output", "cmd/kraftgo/internal/newcmd", false},
 		{"cmd/kraftgo", "cmd/bench", false},
 		{"cluster/new", "cluster", false},
-		{"cluster/operate", "cluster/node/lifecycle", false},
+		{"cluster/operate", "cluster/broker/lifecycle", false},
 		{"coordinator/groups", "metadata", false},
 		{"metadata/quorum", "replication", false},
 		{"replication", "storage/vfs", false},

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/node/placement"
+	"github.com/kraftgo/kraftgo/cluster/broker/placement"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/disk"

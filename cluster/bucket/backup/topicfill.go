@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kraftgo/kraftgo/cluster/node/placement"
+	"github.com/kraftgo/kraftgo/cluster/broker/placement"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/broker/placement"
+	"github.com/kraftgo/kraftgo/cluster/broker/settings"
 	"github.com/kraftgo/kraftgo/cluster/node/latencyprobe"
-	"github.com/kraftgo/kraftgo/cluster/node/placement"
-	"github.com/kraftgo/kraftgo/cluster/node/settings"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 

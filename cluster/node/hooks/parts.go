@@ -5,10 +5,10 @@ import (
 	"net"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/broker/placement"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/node/disks"
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
-	"github.com/kraftgo/kraftgo/cluster/node/placement"
 	"github.com/kraftgo/kraftgo/cluster/node/sockets"
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/peers/gossip"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/datadir"
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 	"github.com/kraftgo/kraftgo/metadata"

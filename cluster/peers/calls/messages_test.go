@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/golden"
 	"github.com/kraftgo/kraftgo/metadata"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
 	"github.com/kraftgo/kraftgo/metadata"

@@ -3,7 +3,7 @@ package calls
 import (
 	"context"
 
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/wire"
 )
 

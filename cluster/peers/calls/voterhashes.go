@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/node/lifecycle"
+	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 )
 

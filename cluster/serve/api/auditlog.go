@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/node/logqueue"
+	"github.com/kraftgo/kraftgo/cluster/broker/logqueue"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"

@@ -1,8 +1,8 @@
 package api
 
 import (
+	"github.com/kraftgo/kraftgo/cluster/broker/logqueue"
 	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/cluster/node/logqueue"
 )
 
 // LogOutput returns the state of the node's log and of the audit log.

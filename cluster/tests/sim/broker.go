@@ -327,7 +327,7 @@ func (p *process) replicaState(id logKey) control.ReplicaState {
 	if log == nil || log.Err() != nil || p.disk.Err() != nil {
 		return control.ReplicaState{LastEpoch: wire.NoLeaderEpoch, Suspect: true}
 	}
-	const maxEpochStarts = 16 // as in cluster/node/placement
+	const maxEpochStarts = 16 // as in cluster/broker/placement
 	state := control.ReplicaState{LastEpoch: wire.NoLeaderEpoch, Start: log.Start(), End: log.Intact(), Suspect: log.Suspect() != "", EpochStarts: log.EpochStarts(maxEpochStarts)}
 	if end := log.Intact(); end > log.Start() {
 		state.LastEpoch = log.EpochAt(end - 1)

@@ -15,7 +15,7 @@ const (
 )
 
 // controller is the simulated active controller. It decides with the same functions of
-// metadata/control as cluster/node/lifecycle.
+// metadata/control as cluster/broker/lifecycle.
 type controller struct {
 	world    *world
 	state    *metadata.State

@@ -106,7 +106,7 @@ func (p *process) await(index int, act func()) {
 }
 
 // openReplicas opens the replicas that the metadata assigns to this broker, and deletes all others
-// from the disk, as Begin of cluster/node/placement does.
+// from the disk, as Begin of cluster/broker/placement does.
 func (p *process) openReplicas() {
 	p.replicasOpened = true
 	for _, r := range p.disk.Replicas() {
@@ -127,7 +127,7 @@ func (p *process) openReplicas() {
 }
 
 // applyCommand changes the replicas as the records of one command require, as Apply of
-// cluster/node/placement does.
+// cluster/broker/placement does.
 func (p *process) applyCommand(c committed) {
 	brokersChanged := false
 	for _, r := range c.records {
@@ -285,7 +285,7 @@ func (p *process) remove(h *localReplica) {
 }
 
 // adoptImage replaces the metadata of the process by a whole image, and changes the replicas
-// accordingly. applyWhole of cluster/node/placement does this when a broker is too far behind to get
+// accordingly. applyWhole of cluster/broker/placement does this when a broker is too far behind to get
 // each command.
 func (p *process) adoptImage(index int, c committed) {
 	if index <= p.applied {

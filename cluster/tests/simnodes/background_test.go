@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/node/settings"
+	"github.com/kraftgo/kraftgo/cluster/broker/settings"
 	"github.com/kraftgo/kraftgo/storage/disk"
 )
 

@@ -4,7 +4,7 @@ import (
 	"log"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/cluster/node/logqueue"
+	"github.com/kraftgo/kraftgo/cluster/broker/logqueue"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/node/clock"
+	"github.com/kraftgo/kraftgo/cluster/broker/clock"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/broker/settings"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
-	"github.com/kraftgo/kraftgo/cluster/node/settings"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/base/background"

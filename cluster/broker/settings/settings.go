@@ -6,7 +6,7 @@
 // when a setting of the broker has changed, so that a request costs no more than the read of a
 // pointer.
 //
-// Package cluster/node/placement has the settings of topics.
+// Package cluster/broker/placement has the settings of topics.
 package settings
 
 import (

@@ -1,7 +1,7 @@
 package lifecycle
 
 import (
-	"github.com/kraftgo/kraftgo/cluster/node/clock"
+	"github.com/kraftgo/kraftgo/cluster/broker/clock"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/node/settings"
+	"github.com/kraftgo/kraftgo/cluster/broker/settings"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication/replica"
