@@ -41,8 +41,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/httpauth"
-	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
+	"github.com/kraftgo/kraftgo/cluster/security/httpauth"
+	"github.com/kraftgo/kraftgo/cluster/security/proxy"
 )
 
 // readiness has the checks that /readyz runs: for the whole cluster, and for this node.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin"
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
-	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 

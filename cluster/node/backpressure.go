@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
-	"github.com/kraftgo/kraftgo/cluster/serve/listen"
+	"github.com/kraftgo/kraftgo/cluster/listen"
 )
 
 // reliefInterval is the time between two checks of the memory in use.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/broker/settings"
+	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/node/sockets"
-	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 )
 
 // These are the bytes of an idle connection, with the stack of its reader.

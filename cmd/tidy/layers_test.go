@@ -20,14 +20,14 @@ var layers = []struct{ name, patterns string }{
 	{"metadata", "metadata"},
 	{"clients and shared libraries", `cluster/auth cluster/bounds cluster/buildinfo cluster/host
 		cluster/measure cluster/operate cluster/report cluster/schemas cluster/security`},
-	{"parts of a node", "cluster/* cluster/node/* cluster/schemas/registry"},
+	{"parts of a node", "cluster/* cluster/node/*"},
 	{"request handlers", "cluster/serve/api"},
 	{"node", "cluster cluster/node cluster/node/laststart cluster/node/protection"},
 	{"command libraries", "cmd/internal cmd/kraftgo/*"},
 	{"commands", "cmd/kraftgo cmd/kraftgo/internal/root cmd/kraftgo/internal/*cmd"},
 	// The last two layers are above the product, so that its binary contains neither.
 	{"test support", `cluster/tests cluster/kraftgotest cluster/schemas/internal/schematest
-		cluster/security/clientlogin/logintest cluster/security/sso/ssotest cmd/kraftgo/internal/commandtest
+		cluster/operate/clientlogin/logintest cluster/security/sso/ssotest cmd/kraftgo/internal/commandtest
 		coordinator/shard/shardtest metadata/reference`},
 	{"tools", "cmd"},
 }

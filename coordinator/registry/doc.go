@@ -1,6 +1,6 @@
 // Package registry is the coordinator that keeps the schemas of the schema registry. Its state is the one
 // partition of an internal topic, whose records FORMAT.md describes. It stores texts without parsing them;
-// package cluster/schemas/registry has the rules.
+// package cluster/registry has the rules.
 //
 // Callers work in transactions, on their own goroutines. [Coordinator.View] reads a snapshot of the store.
 // [Coordinator.Update] does the same for one caller at a time, and commits its changes as one batch. No state is

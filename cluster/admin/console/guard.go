@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/httpauth"
-	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
+	"github.com/kraftgo/kraftgo/cluster/security/httpauth"
+	"github.com/kraftgo/kraftgo/cluster/security/proxy"
 )
 
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
+	"github.com/kraftgo/kraftgo/cluster/security/proxy"
 )
 
 // The public URL is where browsers reach the console, usually through a proxy. Its path is the root of

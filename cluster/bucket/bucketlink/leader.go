@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/serve/listen"
+	"github.com/kraftgo/kraftgo/cluster/listen"
 )
 
 // MayUpload reports whether this broker can use the bucket for a follower that asks for it.

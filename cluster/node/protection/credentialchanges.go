@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
-	"github.com/kraftgo/kraftgo/cluster/serve/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 

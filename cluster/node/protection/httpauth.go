@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/admin"
-	"github.com/kraftgo/kraftgo/cluster/admin/httpauth"
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/node/sockets"
-	"github.com/kraftgo/kraftgo/cluster/schemas/registry"
+	"github.com/kraftgo/kraftgo/cluster/registry"
+	"github.com/kraftgo/kraftgo/cluster/security/httpauth"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/escape"

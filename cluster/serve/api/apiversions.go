@@ -5,7 +5,7 @@ import (
 	"sort"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/clients"
-	"github.com/kraftgo/kraftgo/cluster/serve/listen"
+	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"

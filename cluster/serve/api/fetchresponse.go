@@ -6,7 +6,7 @@ import (
 	"runtime"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/clients"
-	"github.com/kraftgo/kraftgo/cluster/serve/listen"
+	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"

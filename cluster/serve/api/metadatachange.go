@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
-	"github.com/kraftgo/kraftgo/cluster/serve/listen"
+	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/serve/listen"
+	"github.com/kraftgo/kraftgo/cluster/listen"
 )
 
 // stopGrace is how long requests may still wait for the controller when the broker stops. Without a

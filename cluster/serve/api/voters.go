@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/serve/listen"
+	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/wire"

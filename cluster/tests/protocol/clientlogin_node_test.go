@@ -16,8 +16,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
-	"github.com/kraftgo/kraftgo/cluster/security/clientlogin/logintest"
+	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin"
+	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin/logintest"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 

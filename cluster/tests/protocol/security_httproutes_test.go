@@ -16,7 +16,7 @@ import (
 type endpointRoute struct{ door, method, path string }
 
 // doorOfPackage has the packages below cluster that may serve HTTP.
-var doorOfPackage = map[string]string{"node": "admin", "admin": "admin", "admin/console": "console", "schemas/registry": "registry"}
+var doorOfPackage = map[string]string{"node": "admin", "admin": "admin", "admin/console": "console", "registry": "registry"}
 
 // publicRoutes are the routes of the console that need no login.
 var publicRoutes = []string{"GET /", "GET /static/", "GET /login", "POST /login", "POST /logout"}

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/security/clientlogin"
+	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/proxy"
+	"github.com/kraftgo/kraftgo/cluster/security/proxy"
 )
 
 func addressOf(r *http.Request) netip.Addr {

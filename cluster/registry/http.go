@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/kraftgo/kraftgo/cluster/admin/httpauth"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
+	"github.com/kraftgo/kraftgo/cluster/security/httpauth"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/security/clientlogin/logintest"
+	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin/logintest"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
@@ -41,9 +41,9 @@ func TestPortableKeepsTheTrustStoreForTheIssuer(t *testing.T) {
 
 func TestPortableKeepsTheKeysOfJavasStores(t *testing.T) {
 	for _, name := range []string{"java.jks", "java.p12", "java-two.jks", "java-two.p12", "java8.p12", "openssl.p12"} {
-		store := "../tlskeys/testdata/stores/" + name
+		store := "../../security/tlskeys/testdata/stores/" + name
 		properties := parseProperties("security.protocol=SSL|ssl.keystore.password=secret1|ssl.truststore.password=secret1|ssl.keystore.location=" + store +
-			"|ssl.truststore.location=../tlskeys/testdata/stores/java-trust.jks")
+			"|ssl.truststore.location=../../security/tlskeys/testdata/stores/java-trust.jks")
 		portable, _ := send(t, properties)
 		want, _, _ := tlskeys.ClientConfig(properties)
 		got, _, err := tlskeys.ClientConfig(portable)
