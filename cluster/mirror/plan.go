@@ -127,7 +127,7 @@ func (s *Service) planTopics(plan *operate.MirrorPlan, m *metadata.Image, topics
 		for name, v := range settings[t.name] {
 			if isTiering(name, v.value) && p.Bytes >= 0 {
 				plan.NotCarried = append(plan.NotCarried, operate.MirrorOmitted{Kind: "setting", Name: t.name,
-					Reason: fmt.Sprintf("it is tiered, and the source reports only the size of its local part, %s; all its records need room on the disks here, unless cluster.tiering.new.topics is true", operate.FormatBytes(p.Bytes))})
+					Reason: fmt.Sprintf("it is tiered, and the source reports only the size of its local part, %s; all its records need free space on the disks here, unless cluster.tiering.new.topics is true", operate.FormatBytes(p.Bytes))})
 				p.Bytes, isTiered = -1, true
 			}
 		}

@@ -372,7 +372,7 @@ func (a *attempt) findOwnGroups(s *sample) bool {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(own)) {
-		a.ownGroups = append(a.ownGroups, operate.MirrorOmitted{Kind: "group", Name: name, Reason: fmt.Sprintf("it goes on at its offset here in %s, for which none was found at the source; delete the group here if it is to begin anew", own[name])})
+		a.ownGroups = append(a.ownGroups, operate.MirrorOmitted{Kind: "group", Name: name, Reason: fmt.Sprintf("it goes on at its offset here in %s, for which none was found at the source; delete the group here if it is to start over", own[name])})
 	}
 	return a.check(err)
 }

@@ -93,7 +93,7 @@ func (n *Node) openStorage() error {
 	})
 	s, report, err := n.partitions.directories.Open(dir)
 	if errors.Is(err, storage.ErrCorrupt) {
-		return fmt.Errorf("%w: 'kraftgo storage check %s' finds the damage, and 'kraftgo storage repair' mends it", err, escape.Argument(n.config.Data))
+		return fmt.Errorf("%w: 'kraftgo storage check %s' finds the damage, and 'kraftgo storage repair' fixes it", err, escape.Argument(n.config.Data))
 	}
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (n *Node) openStorage() error {
 	n.partitions.storage = s
 	n.partitions.lossy.Store(report.Lossy)
 	for _, damage := range report.WALDamage {
-		n.log.Error("the write-ahead log was corrupt: check the disk, and see 'A power cut' in 'kraftgo manual repair'", "file", damage.File, "from", damage.From, "to", damage.To)
+		n.log.Error("the write-ahead log was corrupt: check the disk, and see 'Power loss' in 'kraftgo manual repair'", "file", damage.File, "from", damage.From, "to", damage.To)
 	}
 	for _, file := range report.DamagedFiles {
 		n.log.Error("a file was corrupt, and is rebuilt; check the disk, and repeat a trim from just before a crash", "file", file)

@@ -21,7 +21,7 @@ func (r *readiness) checkRecall(ctx context.Context, m *metadata.Image, slow ...
 	for _, id := range slow {
 		vitals, err := r.calls.Vitals(ctx, m.Broker(id), 0, false)
 		if err != nil || !vitals.CanBeRecalled() {
-			return fmt.Errorf("brokers %v are set aside for being slow: see 'kraftgo cluster health'", slow)
+			return fmt.Errorf("brokers %v are demoted for being slow: see 'kraftgo cluster health'", slow)
 		}
 	}
 	return nil
@@ -39,7 +39,7 @@ func (r *readiness) checkAside() error {
 	slow := slowBrokersOf(c.image)
 	isFull := len(slow) == 0 && control.ConditionsOf(c.image, c.image.Broker(r.self)).Has(condition.OutOfSpace|condition.DirectoryFull)
 	if !isFull && !slices.Equal(slow, []wire.BrokerID{r.self}) {
-		return fmt.Errorf("broker %d is not the one broker that is set aside", r.self)
+		return fmt.Errorf("broker %d is not the one broker that is demoted", r.self)
 	}
 	others := slices.DeleteFunc(c.image.Live(), func(b *metadata.BrokerInfo) bool { return b.Broker == r.self })
 	if err := cmp.Or(checkReached(c.image, others...), checkReplicas(c.image, r.self)); err != nil {

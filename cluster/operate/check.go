@@ -248,7 +248,7 @@ func (c *Client) measureNode(ctx context.Context, id int32) (out NodeReport, ok 
 func (f *findings) assessHealth(o *Observations) {
 	h := AssessHealth(o.Survey, nil, nil)
 	if len(h.Problems) > 0 {
-		text := "the cluster is not well"
+		text := "the cluster is unhealthy"
 		if h.IsUnknown() {
 			text = "the health of the cluster is unknown"
 		}

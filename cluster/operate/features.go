@@ -179,7 +179,7 @@ var beginsAtLevel = map[int16][]string{
 	},
 	6: {
 		"changes of cluster.disk.reserve.bytes while the brokers run",
-		"a stored proof by which a node that was away for long frees the space of deleted topics, instead of setting their files aside",
+		"a stored proof by which a node that was away for long frees the space of deleted topics, instead of quarantining their files",
 		"full disks that do not affect the replicas on the other disks of their node",
 		"replication through a bucket, for topics that opt in",
 		"rolling restarts that go on beside a slow broker",

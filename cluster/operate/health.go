@@ -227,7 +227,7 @@ func (s *Survey) describeAbsence(broker int32) string {
 // good.
 func (s *Survey) howToRestore(b *Broker) string {
 	if successor := s.notes[b.ID].Successor; successor != nil {
-		takeover := fmt.Sprintf("broker %d has its address, and takes over its replicas as far as the disks have room (cluster.balance.disk.percent). Then broker %d is removed", *successor, b.ID)
+		takeover := fmt.Sprintf("broker %d has its address, and takes over its replicas as far as the disks have free space (cluster.balance.disk.percent). Then broker %d is removed", *successor, b.ID)
 		if b.LeaderlessReplicas == 0 {
 			return "wait: " + takeover
 		}

@@ -16,7 +16,7 @@ func (h *Health) assessCrowds(broker int32, c measure.Connections) {
 	}
 	if c.Sessions != nil {
 		h.add(Problem{Kind: FetchSessionsFillUp, Severity: Note, Broker: broker, Why: describeCrowd(c.Sessions),
-			Text: fmt.Sprintf("broker %d has little room for more fetch sessions, without which a consumer costs more CPU", broker),
+			Text: fmt.Sprintf("broker %d has little capacity for more fetch sessions, without which a consumer costs more CPU", broker),
 			Next: "make that client close its consumers; or raise max.incremental.fetch.session.cache.slots, or the memory"})
 	}
 }

@@ -11,8 +11,8 @@ import (
 func asideNotice(broker int32, r measure.Room) Problem {
 	return Problem{
 		Kind: ReplicasSetAside, Severity: Note, Broker: broker,
-		Text: fmt.Sprintf("broker %d has set aside %s with %s in %s, which may be the only copy of records",
+		Text: fmt.Sprintf("broker %d has quarantined %s with %s in %s, which may be the only copy of records",
 			broker, plural.Count(r.AsideCount, "replica"), FormatBytes(r.AsideBytes), escape.Line(r.Dir)),
-		Next: "save what you need from the directories there whose names end in -aside, and remove them: see 'Replicas that are set aside' in 'kraftgo manual repair'",
+		Next: "save what you need from the directories there whose names end in -aside, and remove them: see 'Quarantined replicas' in 'kraftgo manual repair'",
 	}
 }

@@ -143,10 +143,10 @@ func (s *Survey) howToSync(g partitionGroup) string {
 	}
 	for id := range g.brokers {
 		if s.notes[id].Slow != nil {
-			return "repair the broker that is set aside"
+			return "repair the broker that is demoted"
 		}
 	}
-	return "wait until they have caught up: 'kraftgo cluster health --wait'. A broker whose disk is full needs room first. If it takes long, look for errors in the logs of these brokers"
+	return "wait until they have caught up: 'kraftgo cluster health --wait'. A broker whose disk is full needs free space first. If it takes long, look for errors in the logs of these brokers"
 }
 
 // describeBrokers returns a list of brokers, each with its state and its number of replicas: broker
@@ -156,7 +156,7 @@ func (s *Survey) describeBrokers(replicas map[int32]int) string {
 	for _, id := range slices.Sorted(maps.Keys(replicas)) {
 		state := "down"
 		if s.answers(id) && s.notes[id].Slow != nil {
-			state = "set aside"
+			state = "demoted"
 		} else if s.answers(id) {
 			state = "behind"
 		} else if s.withoutListener[id] {

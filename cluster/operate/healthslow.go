@@ -32,7 +32,7 @@ func (h *Health) assessAside(s *Survey, b *Broker) {
 		return
 	}
 	p := Problem{Kind: BrokerSlow, Severity: Warning, Broker: b.ID,
-		Text: fmt.Sprintf("broker %d is set aside", b.ID),
+		Text: fmt.Sprintf("broker %d is demoted", b.ID),
 		Why:  "it leads only what no other broker can, and acknowledgements do not wait for it where enough others are in sync",
 		Next: fmt.Sprintf("stop no other node meanwhile. It returns when it has kept up for %s, and sooner after a restart", FormatDuration(time.Duration(n.ProbationMs)*time.Millisecond)),
 	}
@@ -75,7 +75,7 @@ func slowProblem(b measure.SlowBroker) Problem {
 	t, exemption := slowTexts[control.SlowCause(b.Cause)], control.Exemption(b.Exemption)
 	p := Problem{Kind: BrokerSlow, Severity: Warning, Broker: b.Broker, Next: t.check,
 		Text: fmt.Sprintf("broker %d is far slower than the others: %s", b.Broker, cmp.Or(t.what, escape.Line(b.Cause))),
-		Why:  "it is not set aside, since " + cmp.Or(exemptionTexts[exemption], "the controller could not commit that"),
+		Why:  "it is not demoted, since " + cmp.Or(exemptionTexts[exemption], "the controller could not commit that"),
 	}
 	if exemption == control.ExemptBusy {
 		p.Kind, p.Severity = BrokerBusy, Note

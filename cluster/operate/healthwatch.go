@@ -11,7 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
-var errSetAside = errors.New("a broker was set aside")
+var errSetAside = errors.New("a broker was demoted")
 
 // watchAside returns a context that ends when a broker is set aside that is not in s. The function
 // end reports whether that has happened. A watch that lasts less than a second sends no request.

@@ -158,13 +158,13 @@ func (d LogDir) compactionNotes() []Problem {
 		partitions := []TopicPartition{f.TopicPartition}
 		out = append(out, Problem{Kind: PartitionsUncleanable, Severity: Note, Broker: d.Broker, Partitions: partitions,
 			Text: fmt.Sprintf("broker %d cannot compact %s, which grows there: %s", d.Broker, formatPartitions(partitions), f.Reason),
-			Next: "the broker goes on by itself when a full disk has room for the new segment, or damaged records are repaired. Otherwise remove the cause, and restart the broker"})
+			Next: "the broker goes on by itself when a full disk has free space for the new segment, or damaged records are repaired. Otherwise remove the cause, and restart the broker"})
 	}
 	return out
 }
 
 // waysToMakeRoom are commands that make room on the disk of a broker that still serves clients.
-const waysToMakeRoom = "'kraftgo topic trim' deletes old records, 'kraftgo config set topic NAME retention.ms=MS' keeps them for a shorter time, and 'kraftgo reassign plan --spread' moves replicas if other brokers have room. " +
+const waysToMakeRoom = "'kraftgo topic trim' deletes old records, 'kraftgo config set topic NAME retention.ms=MS' keeps them for a shorter time, and 'kraftgo reassign plan --spread' moves replicas if other brokers have free space. " +
 	tieredTopicAdvice
 
 // waysToMakeRoomWithoutTime replaces waysToMakeRoom while deletion by age waits.

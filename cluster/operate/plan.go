@@ -223,7 +223,7 @@ func (l *Layout) plan(goals Goals, count int, wanted func(TopicPartition) bool) 
 	limit := l.limits.FillPercent()
 	for _, b := range plan.Brokers {
 		if d := l.disks[b.Broker]; goals.Spread && b.After.Replicas == 0 && d.Total > 0 && d.Free+d.Freeing < d.Total/100*int64(100-limit) && !slices.Contains(goals.Drain, b.Broker) {
-			plan.Problems = append(plan.Problems, fmt.Sprintf("broker %d gets no replicas, and its disk is over %d%% full, which is the limit for a plan; make room there", b.Broker, limit))
+			plan.Problems = append(plan.Problems, fmt.Sprintf("broker %d gets no replicas, and its disk is over %d%% full, which is the limit for a plan; free some space there", b.Broker, limit))
 		}
 	}
 	return plan

@@ -125,7 +125,7 @@ func (s Skip) Warnings() []string {
 		add("this user may not read topic %s, so the record is not shown, and offset %d may have none. The skip itself needs that permission too", s.Topic, s.Offset)
 	}
 	if s.Committed == nil {
-		add("the group has no committed offset in %s, so its consumers begin where their auto.offset.reset says. This plan takes that for the log start, %d", s.at(), s.logStart)
+		add("the group has no committed offset in %s, so its consumers begin where their auto.offset.reset says. This plan assumes that this is the log start, %d", s.at(), s.logStart)
 	} else if *s.Committed < s.logStart {
 		add("the committed offset %d is below the log start %d, so a consumer begins where its auto.offset.reset says", *s.Committed, s.logStart)
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // The signs that a node was set aside: in the controller's log, and in the cluster's health.
-const setAsideMessage, setAsideKind = "broker is slow; it is set aside", "broker-slow"
+const setAsideMessage, setAsideKind = "broker is slow; it is demoted", "broker-slow"
 
 // healthFinding is a problem that 'kraftgo cluster health' has printed.
 type healthFinding struct {

@@ -58,7 +58,7 @@ var (
 	// resource is named by the ids of the broker and the topic, with a slash between them.
 	FullReplicas = &Kind{Type: broker, Resource: "*", Key: "full.replicas"}
 	// AsideForSlowness is a control.SlowNote.
-	AsideForSlowness = &Kind{Type: broker, Resource: "*", Key: "aside.slow", Effect: "the broker stays set aside as a slow one"}
+	AsideForSlowness = &Kind{Type: broker, Resource: "*", Key: "aside.slow", Effect: "the broker stays demoted as a slow one"}
 	// Probation is a control.SlowNote too.
 	Probation = &Kind{Type: broker, Resource: "*", Key: "slow.probation", Effect: "the broker leads only what no other can"}
 	// Recall is the epoch in which the broker has asked that slow replicas rejoin before its shutdown.

@@ -148,7 +148,7 @@ func describeDegraded(id wire.BrokerID, set condition.Set) string {
 	case set.Has(condition.Unreachable):
 		return fmt.Sprintf("broker %d cannot be called", id)
 	}
-	return fmt.Sprintf("broker %d is set aside", id)
+	return fmt.Sprintf("broker %d is demoted", id)
 }
 
 func describeRestricting(id wire.BrokerID, set condition.Set) string {

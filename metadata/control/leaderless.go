@@ -269,7 +269,7 @@ func ElectPreferred(m *metadata.Image, list []wire.TopicPartition) ([]metadata.R
 		c := e.planChange(t, i, want)
 		if c == nil || c.Leader != p.Replicas[0] && c.Transfer != transfer {
 			if e.priorityIn(t.ID, i).isDemoted(p.Replicas[0]) {
-				return nil, refuse(wire.ErrPreferredLeaderNotAvailable, "The preferred leader was not available. It is set aside: see 'kraftgo cluster health'.")
+				return nil, refuse(wire.ErrPreferredLeaderNotAvailable, "The preferred leader was not available. It is demoted: see 'kraftgo cluster health'.")
 			}
 			return nil, refuse(wire.ErrPreferredLeaderNotAvailable, "The preferred leader was not available.")
 		}

@@ -65,7 +65,7 @@ func (p *movePlanner) changeCounts() {
 				break
 			}
 			if !to.disk.keeps(to.disk.minFree/3, q.Bytes) {
-				p.problems = append(p.problems, fmt.Sprintf("the disk of broker %d has no room for a replica of %s:%d", to.Broker, q.Topic, q.Partition))
+				p.problems = append(p.problems, fmt.Sprintf("the disk of broker %d has no free space for a replica of %s:%d", to.Broker, q.Topic, q.Partition))
 				return
 			}
 			q.tally(-1)

@@ -125,7 +125,7 @@ func PlanMoves(brokers []BrokerInPlan, partitions []PartitionInPlan, goals MoveG
 		p.spreadLeaders()
 	}
 	if n := len(p.rackless); n > 0 {
-		p.problems = append(p.problems, fmt.Sprintf("%s of %s %s replicas that share a rack: the disks in the other racks have no room",
+		p.problems = append(p.problems, fmt.Sprintf("%s of %s %s replicas that share a rack: the disks in the other racks have no free space",
 			plural.Count(n, "partition"), listTopics(slices.Compact(p.rackless)), plural.Pick(n, "keeps", "keep")))
 	}
 	if goals.Room || goals.Spread {

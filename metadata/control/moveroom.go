@@ -151,7 +151,7 @@ func (p *movePlanner) moveOffDisk(q *movingPartition, d *planDisk, why string) {
 		}
 		if best != nil {
 			q.makesRoom = true
-			p.move(asReplica, q, from, best, fmt.Sprintf("room on broker %d: %s", from.Broker, why))
+			p.move(asReplica, q, from, best, fmt.Sprintf("free space on broker %d: %s", from.Broker, why))
 			return
 		}
 	}
@@ -161,7 +161,7 @@ func (p *movePlanner) moveOffDisk(q *movingPartition, d *planDisk, why string) {
 func (p *movePlanner) noteFullDisks() {
 	for _, b := range p.usable {
 		if d := b.disk; b == d.usable[0] && d.isTooFull() {
-			p.problems = append(p.problems, fmt.Sprintf("the disk of broker %d stays %.0f%% full: no other disk has room for replicas that may move", b.Broker, d.usedPercent()))
+			p.problems = append(p.problems, fmt.Sprintf("the disk of broker %d stays %.0f%% full: no other disk has free space for replicas that may move", b.Broker, d.usedPercent()))
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-var writes = flag.Bool("write-reference", false, "write the generated pages of the manual anew ('go generate ./cmd/kraftgo' does it)")
+var writes = flag.Bool("write-reference", false, "write the generated pages of the manual again ('go generate ./cmd/kraftgo' does it)")
 
 // Check fails the test unless a file has the text. With -write-reference, it writes the file instead.
 func Check(t testing.TB, file, text string) {

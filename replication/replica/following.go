@@ -78,7 +78,7 @@ type FollowerFetch struct {
 // ErrDamagedLate means that damage was found after the start of the broker, in a replica that may
 // be elected. The log refuses appends, and must not be emptied while the controller relies on it.
 // Only a new registration of the broker tells the controller, so the broker must start again.
-var ErrDamagedLate = errors.New("a replica that may be elected is damaged; at its next start the broker reports that to the controller, and fetches the replica anew")
+var ErrDamagedLate = errors.New("a replica that may be elected is damaged; at its next start the broker reports that to the controller, and fetches the replica again")
 
 // DamageError returns an error that wraps [ErrDamagedLate], and describes the damage in a log.
 func DamageError(log *storage.Log) error {

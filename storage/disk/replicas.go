@@ -140,7 +140,7 @@ func (d *Disk) setDirAside(r Replica, why error) error {
 		return fmt.Errorf("%w; and %s cannot be renamed: %w", why, from, err)
 	}
 	if err := d.options.FS.SyncDir(d.options.Dir); err != nil {
-		return fmt.Errorf("set %s aside: %w", from, err)
+		return fmt.Errorf("quarantine %s: %w", from, err)
 	}
 	d.recordAside(to)
 	if d.options.OnSetAside != nil {

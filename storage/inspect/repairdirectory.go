@@ -21,7 +21,7 @@ func (r *Repair) planDirectory(p *Plan) {
 		case strings.HasSuffix(f.File, "/"+format.ManifestFile) && !p.RebuildsManifest():
 			var err error
 			if p.manifest, err = r.makeManifest(); err != nil {
-				p.Refusal = fmt.Sprintf("%s cannot be made anew: %v. Replace the node: see 'Replace a node' in 'kraftgo manual repair'", format.ManifestFile, err)
+				p.Refusal = fmt.Sprintf("%s cannot be rebuilt: %v. Replace the node: see 'Replace a node' in 'kraftgo manual repair'", format.ManifestFile, err)
 			}
 		}
 	}

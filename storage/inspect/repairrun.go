@@ -99,10 +99,10 @@ func (r *Repair) checkRoom(plans []*Plan) error {
 	}
 	free, err := r.freeBytes(r.source.directory.path)
 	if err != nil {
-		return fmt.Errorf("find out how much room the disk has: %w", err)
+		return fmt.Errorf("find out how much free space the disk has: %w", err)
 	}
 	if free < need {
-		return fmt.Errorf("the repair needs %d bytes on the disk, and %d are free: make room, or repair fewer partitions at once. Nothing was changed", need, free)
+		return fmt.Errorf("the repair needs %d bytes on the disk, and %d are free: free some space, or repair fewer partitions at once. Nothing was changed", need, free)
 	}
 	return nil
 }

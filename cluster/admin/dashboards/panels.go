@@ -52,7 +52,7 @@ func dashboardRows() []panelRow {
 		},
 	}
 	return []panelRow{
-		{"Is it well?", healthPanels},
+		{"Is it healthy?", healthPanels},
 		{"How much traffic?", trafficPanels},
 		{"How fast?", speedPanels},
 		{"Who is behind?", slices.Concat(lagPanels, sharePanels, behindPanels)},

@@ -18,7 +18,7 @@ func (m *Metrics) AddHealthMetrics(countUnreadableNotes func() int, hasLostProte
 // scrape of a slow one may fail.
 func (m *Metrics) AddSetAsideMetric(count func() int) {
 	m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "kraftgo_brokers_set_aside", Help: "Brokers that were demoted automatically (set aside), since they are far slower than the others.",
+		Name: "kraftgo_brokers_set_aside", Help: "Brokers that were demoted automatically, since they are far slower than the others.",
 	}, func() float64 { return float64(count()) }))
 }
 

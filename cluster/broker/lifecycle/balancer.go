@@ -91,7 +91,7 @@ func (l *Supervisor) logBalancer(last, now control.BalancerStatus) {
 		l.opts.Log.Info("the balancer waits", "reason", now.Reason)
 	}
 	if len(now.Problems) > len(last.Problems) {
-		l.opts.Log.Warn("the balancer lacks room", "reason", strings.Join(now.Problems, "; "))
+		l.opts.Log.Warn("the balancer has too little free space", "reason", strings.Join(now.Problems, "; "))
 	}
 }
 

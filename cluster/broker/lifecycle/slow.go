@@ -66,7 +66,7 @@ func (l *Supervisor) treat(ctx context.Context, m *metadata.Image, r control.Out
 	}
 	for _, id := range r.Returns {
 		if l.commit(ctx, func(m *metadata.Image) []metadata.Record { return control.ReturnSlow(m, id) }) {
-			l.opts.Log.Info("broker is not set aside any more", "broker", id)
+			l.opts.Log.Info("broker is not demoted any more", "broker", id)
 		}
 	}
 	for _, id := range r.Cured {
@@ -81,7 +81,7 @@ func (l *Supervisor) treat(ctx context.Context, m *metadata.Image, r control.Out
 			return records
 		}
 		if l.commit(ctx, demote) {
-			l.opts.Log.Warn("broker is slow; it is set aside", "broker", s.Broker, "cause", s.Cause, "delay_ms", s.DelayMs, "others_ms", s.OthersMs)
+			l.opts.Log.Warn("broker is slow; it is demoted", "broker", s.Broker, "cause", s.Cause, "delay_ms", s.DelayMs, "others_ms", s.OthersMs)
 		}
 	}
 }

@@ -279,7 +279,7 @@ func (c *changes) add(r metadata.Record) {
 // records between the last image and this one are not known.
 func (p *Placement) applyWhole(image *metadata.Image) {
 	if _, err := p.setAsideUnproven(image, p.leftovers(image)); err != nil {
-		p.opts.Log.Error("could not set aside replicas that the metadata does not know", "error", err)
+		p.opts.Log.Error("could not quarantine replicas that the metadata does not know", "error", err)
 	}
 	m := p.opts.Partitions
 	deleted := map[wire.TopicID]bool{}

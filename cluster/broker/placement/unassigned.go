@@ -103,7 +103,7 @@ func (p *Placement) position() format.MetadataPosition {
 }
 
 func (p *Placement) setAside(d *disk.Disk, r disk.Replica) error {
-	p.opts.Log.Warn("a replica that the metadata does not know is set aside, since the metadata may have lost changes",
+	p.opts.Log.Warn("a replica that the metadata does not know is quarantined, since the metadata may have lost changes",
 		"topic", r.Topic, "topic id", r.TopicID, "partition", r.Partition, "log directory", d.Dir())
 	p.opts.Partitions.Unload(wire.ErrUnknownTopicOrPartition, r.Key())
 	return d.SetAside(r.Key())

@@ -34,7 +34,7 @@ type match string
 const (
 	agrees match = "the chain agrees with the log up to its own end"
 	// With isAhead, the piece at the end of each file must show that it agrees with the log.
-	isAhead match = "the chain is ahead of a follower that needs room to catch up"
+	isAhead match = "the chain is ahead of a follower that needs free space to catch up"
 
 	noPieces     match = "the chain has no pieces, or the newest point cannot be read"
 	ofCompacted  match = "the pieces may lack aborted transactions, since the log was compacted"
@@ -102,7 +102,7 @@ type activeStep string
 const (
 	keepActive   activeStep = "it stays"
 	sealActive   activeStep = "it is sealed, since the pieces never reach the end of a file that grows"
-	giveUpActive activeStep = "it is due as it is: it has stopped growing, and a new file would need room"
+	giveUpActive activeStep = "it is due as it is: it has stopped growing, and a new file would need free space"
 )
 
 // judgeActive decides about a replica that has no other file to give up.

@@ -85,7 +85,7 @@ func (s *Service) noteRoom(dir string, d *diskRoom, fs space.FileSystem, percent
 	case fs.Free < least && !d.isShort.Swap(true):
 		s.opts.Log.Warn("the disk is nearly full, so its tiered partitions take no records until the bucket has more of them", "directory", dir, "free", fs.Free)
 	case fs.Free > least+least/4 && d.isShort.Swap(false):
-		s.opts.Log.Info("the disk has room again for its tiered partitions", "directory", dir, "free", fs.Free)
+		s.opts.Log.Info("the disk has free space again for its tiered partitions", "directory", dir, "free", fs.Free)
 	}
 }
 

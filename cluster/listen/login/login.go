@@ -129,7 +129,7 @@ func (s *authentication) Handle(r *listen.Request) bool {
 		r.Abort("the client is not authenticated, and sent " + message.Name(r.Header.Key) + ": set security.protocol and sasl.mechanism on the client")
 		return true
 	case s.hasEnded():
-		r.Abort("the session of the client has ended, and it did not authenticate anew")
+		r.Abort("the session of the client has ended, and it did not authenticate again")
 		return true
 	}
 	return false
@@ -283,7 +283,7 @@ func (s *authentication) refuse(r *listen.Request, err error) {
 type principalChangeError struct{ before, now sasl.Identity }
 
 func (e *principalChangeError) Error() string {
-	return fmt.Sprintf("%s authenticated anew as %s", e.before.Principal, e.now.Principal)
+	return fmt.Sprintf("%s authenticated again as %s", e.before.Principal, e.now.Principal)
 }
 
 // ClientMessage returns the text for the client, in Kafka's words.

@@ -13,7 +13,7 @@ import (
 // These are the reasons for which a node gives up a disk.
 var (
 	ErrHangs = errors.New("the disk of the logs does not answer")
-	ErrFull  = errors.New("the disk of the logs has no room")
+	ErrFull  = errors.New("the disk of the logs has no free space")
 )
 
 // NoteFull is called when a producer has found no room in a log directory. The parameter now is the

@@ -104,10 +104,10 @@ func (r *Rooms) Tend(ctx context.Context, dir string, mayHold func() bool, log *
 		switch isFull := w.IsFull(); {
 		case isFull && !wasFull:
 			wasFull = true
-			log.Warn("the disk is full, so it takes no records of producers; deleting topics or records makes room", "directory", dir, "reserve", w.Status().Reserve)
+			log.Warn("the disk is full, so it takes no records of producers; deleting topics or records frees space", "directory", dir, "reserve", w.Status().Reserve)
 		case wasFull && !isFull:
 			wasFull = false
-			log.Info("the disk has room again", "directory", dir)
+			log.Info("the disk has free space again", "directory", dir)
 		}
 		select {
 		case <-ctx.Done():

@@ -42,7 +42,7 @@ func (r CopyReport) Err() error {
 	if len(r.Conflicts) > 1 {
 		more = fmt.Sprintf(" (and %d more)", len(r.Conflicts)-1)
 	}
-	return fmt.Errorf("%s%s. If no record here needs the schema, delete that subject here with 'kraftgo schema delete --permanent', and it is copied anew", r.Conflicts[0], more)
+	return fmt.Errorf("%s%s. If no record here needs the schema, delete that subject here with 'kraftgo schema delete --permanent', and it is copied again", r.Conflicts[0], more)
 }
 
 const (

@@ -130,7 +130,7 @@ func Check(ctx context.Context, dial Dialer, seed string, ring *secrets.Ring, cl
 	response, err := Hello(ctx, dial, seed, ring)
 	if err == nil && response.Cluster != cluster {
 		err = fmt.Errorf("seed %s: %w: the seed is of cluster %s, and this node's data directory is of cluster %s. "+
-			"If the seed has lost its directory and founded a cluster anew, keep this directory, which has the records, and stop the seed. "+
+			"If the seed has lost its directory and created a new cluster, keep this directory, which has the records, and stop the seed. "+
 			"Otherwise give the node a seed of its own cluster, or join with a new directory", seed, ErrOtherCluster, response.Cluster, cluster)
 	}
 	return response, err

@@ -16,7 +16,7 @@ import (
 // it corrects. Duties is the last, since a failing task is left out if another problem explains it.
 var (
 	Certificates = newReport[[]measure.Certificate](measure.CertificatesSetting, "certificates")
-	Room         = newReport[[]measure.Room](measure.RoomSetting, "room on disks")
+	Room         = newReport[[]measure.Room](measure.RoomSetting, "free space on disks")
 	Notes        = newReport[[]annotation.Report](annotation.ReportSetting, "notes")
 	Backup       = newReport[backupstatus.Status](config.BackupStatus, "backup")
 	Speed        = newReport[measure.SpeedStatus](measure.SpeedStatusSetting, "delays")
@@ -83,7 +83,7 @@ var Table = []Row{
 			"'kraftgo cluster quorum' lists the voters. A broker gets a vote only if it runs, can be called, and is not cordoned."}},
 	{Name: "single-voter", Report: responses, Section: nodes, Meaning: AsAbove, NoAlert: chosenState},
 	{Name: "broker-slow", Report: Speed.Report, Section: nodes, Meaning: "A node is [slow or stuck](slow-nodes.md). Check its disk, CPU and link, and stop no other node.",
-		Threshold: above(0), Metric: Single("kraftgo_brokers_slow", "Brokers that are far slower than the others, and are not demoted (set aside). Only the controller counts them.",
+		Threshold: above(0), Metric: Single("kraftgo_brokers_slow", "Brokers that are far slower than the others, and are not demoted. Only the controller counts them.",
 			func(s measure.SpeedStatus) float64 { return float64(len(s.Slow)) }),
 		Alert: Alert{"KraftgoBrokerSlow", `max by (job) (kraftgo_brokers_set_aside{JOB} + METRIC{JOB}) THRESHOLD`, "5m", "warning",
 			"a broker is far slower than the others",

@@ -37,7 +37,7 @@ var maxIterations = 5_000_000
 const writtenIterations = 10_000
 
 // howToConvert ends the errors about algorithms that are not supported.
-const howToConvert = "write it anew with the defaults of 'openssl pkcs12 -export' or 'openssl pkcs8 -topk8'"
+const howToConvert = "write it again with the defaults of 'openssl pkcs12 -export' or 'openssl pkcs8 -topk8'"
 
 // errPassword is returned if a password is wrong or missing.
 var errPassword = errors.New("wrong password")

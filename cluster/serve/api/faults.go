@@ -173,7 +173,7 @@ func (f *Faults) PartitionFault(p *replica.Partition) string {
 	}
 	if p.KeepsCommitted() {
 		return "the leader lacks acknowledged records that this replica has, and has taken other records since; its node may have returned from an older copy of its disk. " +
-			"This replica keeps its records, and does not follow. Choose one of the two logs: see 'A node returns from an older copy' in 'kraftgo manual repair'"
+			"This replica keeps its records, and does not follow. Choose one of the two logs: see 'A node returns from a stale snapshot' in 'kraftgo manual repair'"
 	}
 	if s, leads := p.LeaderStatus(); leads && s.InSync < s.MinInSync {
 		return admincall.UnderMinISRFault(s.InSync, s.MinInSync)

@@ -326,7 +326,7 @@ func (p *produce) fillPartition(a *message.ProduceResponsePartition, i int, o *r
 		return
 	}
 	if o.Code == wire.ErrKafkaStorageError && p.partitions[i] != nil && p.partitions[i].LacksRoom() {
-		a.ErrorMessage = new("The disk of a replica is full. The partition takes records again when there is room.")
+		a.ErrorMessage = new("The disk of a replica is full. The partition takes records again when there is free space.")
 	}
 	if o.Code != wire.ErrNone {
 		// If the log starts past its last record, franz-go takes a refusal of its sequence or epoch for

@@ -304,7 +304,7 @@ func (q *queue) problem() string {
 		return q.scanProblem
 	case isStalled && stall.IsStuck:
 		return fmt.Sprintf("the record at offset %d is not finished, and so many later ones wait for its key that other keys wait too; "+
-			"%s shows it. Mend why it fails or takes long. "+
+			"%s shows it. Fix the cause of its failure or delay. "+
 			"The same command can skip it, or retry it now", stall.Offset, q.commandToShow(stall.Offset))
 	case isFailing:
 		return fmt.Sprintf("the record at offset %d has failed %d times or more, and later ones with its key wait while it is retried; "+
@@ -314,7 +314,7 @@ func (q *queue) problem() string {
 			"make its records quicker, or spread them over more keys", stall.Offset)
 	case q.machine.IsFull(c):
 		return fmt.Sprintf("the partition has %d ranges of unfinished records, and delivers no later records until the first ones are finished; "+
-			"mend why they fail, or raise cluster.share.max.ranges", c.MaxRanges)
+			"fix the cause of their failures, or raise cluster.share.max.ranges", c.MaxRanges)
 	}
 	return ""
 }

@@ -53,7 +53,7 @@ func (c *aloneCluster) awaitReport(pattern *regexp.Regexp, limit time.Duration) 
 
 func (c *aloneCluster) awaitWell() {
 	c.t.Helper()
-	eventuallyWithin(c.t, 5*time.Minute, "the cluster is well", func() error {
+	eventuallyWithin(c.t, 5*time.Minute, "the cluster is healthy", func() error {
 		pauseFor(c.t, 2*time.Second)
 		if problems := c.problems(); problems != "" {
 			return errors.New(problems)

@@ -169,7 +169,7 @@ func TestAFillingDiskShedsReplicas(t *testing.T) {
 			}
 			f.fillTopic("t", 20, 1, 3e6)
 			fillDisk(t, mounts[0], 0.1)
-			f.waitUntil("the disk has room again", func() bool {
+			f.waitUntil("the disk has free space again", func() bool {
 				pauseFor(t, 100*time.Millisecond)
 				fs, err := space.Describe(mounts[0])
 				return err == nil && float64(fs.Free) > 0.15*float64(fs.Capacity)

@@ -92,7 +92,7 @@ func (c *tinyDisks) awaitHealth(what string, isWanted func([]operate.Problem) bo
 
 func (c *tinyDisks) awaitWell() {
 	c.t.Helper()
-	c.awaitHealth("the cluster is well", func(all []operate.Problem) bool { return len(all) == 0 })
+	c.awaitHealth("the cluster is healthy", func(all []operate.Problem) bool { return len(all) == 0 })
 }
 
 // awaitFull waits until the health says that some disks are full, with a text.

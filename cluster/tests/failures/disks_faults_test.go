@@ -103,7 +103,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 		t.Errorf("on a full disk, DescribeLogDirs returns fault %q, want a failed append and \"no space left\"", got)
 	}
 	full.Store(false)
-	wait.Until(t, "a write succeeds", func() bool { return client.ProduceSync(ctx, kgo.StringRecord("room again")).FirstErr() == nil })
+	wait.Until(t, "a write succeeds", func() bool { return client.ProduceSync(ctx, kgo.StringRecord("free space again")).FirstErr() == nil })
 	if code, text := readyz(""); code != http.StatusOK || storageFault() != "" {
 		t.Errorf("/readyz after a write: %d %s, and fault %q; want %d and none", code, text, storageFault(), http.StatusOK)
 	}

@@ -80,8 +80,8 @@ func testGivingWay(t *testing.T, level int16) {
 	}
 	select {
 	case err := <-nodes[0].Failed():
-		if !strings.Contains(err.Error(), "no room") {
-			t.Errorf("the node with the full disk stops with %v, want an error with \"no room\"", err)
+		if !strings.Contains(err.Error(), "no free space") {
+			t.Errorf("the node with the full disk stops with %v, want an error with \"no free space\"", err)
 		}
 	case <-ctx.Done():
 		t.Error("the node with the full disk still runs; want it to stop")

@@ -87,7 +87,7 @@ func (s *taskSite) awaitProblem(kind operate.ProblemKind, texts ...string) (foun
 
 func (s *taskSite) awaitWell() {
 	s.Helper()
-	nodetest.AwaitNoProblem(s.T, "the cluster is well", func() string {
+	nodetest.AwaitNoProblem(s.T, "the cluster is healthy", func() string {
 		h, err := s.Health(s.Context())
 		if err != nil || !h.Healthy() || strings.Contains(fmt.Sprint(h.Notes), string(operate.NotChecked)) {
 			return fmt.Sprint(h, err)

@@ -62,7 +62,7 @@ func TestABrokerThatStopsAnsweringIsANoteAndIsNotAskedAgain(t *testing.T) {
 	}
 	slices.Sort(subjects)
 	want := "not checked on broker 1: " + strings.Join(subjects, ", ") + ", log directories, share groups there was no answer in time"
-	nodetest.AwaitNoProblem(t, "the cluster is well, with the note: "+want, func() string {
+	nodetest.AwaitNoProblem(t, "the cluster is healthy, with the note: "+want, func() string {
 		h, err := client.Health(t.Context())
 		if !h.Healthy() || !strings.Contains(fmt.Sprint(h.Notes), want) {
 			return fmt.Sprint(h, err)

@@ -554,7 +554,7 @@ func (d *dataSimulation) checkEnd(stopReading func()) {
 	total := d.countFaults()
 	d.mu.Lock()
 	d.operator.acknowledged["moves of the balancer"] = strings.Count(d.log.String(), "the balancer moves")
-	d.operator.acknowledged["brokers set aside"] = strings.Count(d.log.String(), "it is set aside")
+	d.operator.acknowledged["brokers demoted"] = strings.Count(d.log.String(), "it is demoted")
 	d.operator.acknowledged["disks that ran full"] = strings.Count(d.log.String(), "the disk is full, so")
 	d.mu.Unlock()
 	d.t.Logf("seed %d: %d records acknowledged, %d failed (%v), %d deleted, %d commits; faults %v; actions of the operator %v; workload %v", d.seed, v.Acked, v.Failed, v.LastError, v.Deleted, d.readers.commits, d.faultCounts, d.operator.acknowledged, d.workload.Load().Counts())

@@ -121,10 +121,10 @@ func TestASickNodeIsSetAsideAndReturns(t *testing.T) {
 					d.wait(time.Minute, "the node is set aside", func() bool { return d.asideProblem() != "" })
 					d.pause(10 * time.Second)
 					d.wantUsualLatency()
-					d.wantHealth(fmt.Sprintf("broker %d is set aside, since %s", x.number, cause))
+					d.wantHealth(fmt.Sprintf("broker %d is demoted, since %s", x.number, cause))
 					d.pause(time.Minute)
-					d.wantLogged("it is set aside", 1)
-					d.wantLogged("not set aside any more", 0)
+					d.wantLogged("it is demoted", 1)
+					d.wantLogged("not demoted any more", 0)
 					isBeyondRecall := fault == "slow disk" // the delay of the link varies
 					if x.isController() || isBeyondRecall && d.probe(other, "/readyz") == "" || d.probe(other, "/readyz?scope=aside") == "" {
 						d.addFailure("the slow node is the controller, or the probes let a sound node stop")
@@ -154,7 +154,7 @@ func TestAfterARelapseANodeIsInSyncBeforeItLeads(t *testing.T) {
 		}
 		isLed := func(p metadata.PartitionInfo) bool { return p.Leader == 2 }
 		_, results := control.ElectPreferred(d.newest(), nil)
-		if conditions() != condition.Probation || slices.ContainsFunc(d.newest().Topic(simTopicName).Partitions, isLed) || !strings.Contains(fmt.Sprint(results[0].Refusal), "set aside") {
+		if conditions() != condition.Probation || slices.ContainsFunc(d.newest().Topic(simTopicName).Partitions, isLed) || !strings.Contains(fmt.Sprint(results[0].Refusal), "demoted") {
 			d.addFailure("the node has the conditions [%s], and an election gives %+v; want a probation without leaderships", conditions(), results)
 		}
 		d.wait(time.Minute, "the probation ends", func() bool { return conditions() == 0 })
@@ -189,7 +189,7 @@ func (d *dataSimulation) wantShownAside(id int32) {
 		d.addFailure("got the broker %+v and the error %v, want one that is set aside", b, err)
 	}
 	_, results := control.ElectPreferred(d.newest(), nil)
-	if len(results) == 0 || !strings.Contains(fmt.Sprint(results[0].Refusal), "set aside") {
+	if len(results) == 0 || !strings.Contains(fmt.Sprint(results[0].Refusal), "demoted") {
 		d.addFailure("a preferred election gives %+v, want the reason", results)
 	}
 }
@@ -220,7 +220,7 @@ func TestHealthNamesASlowNodeThatIsNotSetAside(t *testing.T) {
 		d.awaitISRs(1, 3)
 		d.setInMetadata(metadata.Resource{Type: metadata.ResourceBroker}, control.AsideSetting, "false")
 		d.pause(20 * time.Second)
-		d.wantHealth("broker 2 is far slower than the others: its disk is slow: it is not set aside, since that is turned off")
+		d.wantHealth("broker 2 is far slower than the others: its disk is slow: it is not demoted, since that is turned off")
 	})
 }
 
@@ -228,7 +228,7 @@ func TestHealthNamesANodeThatIsSetAsideDuringTheCheck(t *testing.T) {
 	runWithWriter(t, func(d *dataSimulation) {
 		defer d.nodes[1].disk.SlowSyncs(time.Second)()
 		d.net.SetDistances(0, 600*time.Millisecond)
-		d.wantHealth("broker 2 is set aside")
+		d.wantHealth("broker 2 is demoted")
 		d.net.SetDistances(0, 0)
 	})
 }
@@ -269,7 +269,7 @@ func TestTroubleThatSinglesOutNoNodeChangesNothing(t *testing.T) {
 				d.pause(time.Minute)
 				undo()
 				d.pause(10 * time.Second)
-				d.wantLogged("it is set aside", 0)
+				d.wantLogged("it is demoted", 0)
 				d.wantLogged("not the controller any more", 0)
 				d.wantLogged("a log directory has failed", 0)
 			})

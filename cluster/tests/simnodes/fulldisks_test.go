@@ -72,7 +72,7 @@ func (d *dataSimulation) crowdDisks(random *rand.Rand) (undo func()) {
 		for _, undo := range undos {
 			undo()
 		}
-		d.note("the disks have room")
+		d.note("the disks have free space")
 	}
 }
 

@@ -52,7 +52,7 @@ func (d *dataSimulation) watchHealth(ctx context.Context) {
 		case wellSince.IsZero():
 			wellSince = time.Now()
 		case time.Since(wellSince) >= retryTime && len(d.writer.SilentPartitions(time.Now().Add(-unwellAfter))) > 0:
-			d.addFailure("the cluster is not well while a client waits: it is, and partitions %v have acknowledged nothing for %s", waiting, unwellAfter)
+			d.addFailure("the cluster is unhealthy while a client waits: it is, and partitions %v have acknowledged nothing for %s", waiting, unwellAfter)
 			return
 		}
 	}
@@ -60,7 +60,7 @@ func (d *dataSimulation) watchHealth(ctx context.Context) {
 
 // awaitWell waits after the last fault until the cluster is well.
 func (d *dataSimulation) awaitWell() bool {
-	return d.awaitNoProblem(3*time.Minute, "the cluster is well after the last fault", func() string {
+	return d.awaitNoProblem(3*time.Minute, "the cluster is healthy after the last fault", func() string {
 		problem := d.healthProblem()
 		if problem != "" {
 			d.pause(2 * time.Second)

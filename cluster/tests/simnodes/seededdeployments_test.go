@@ -139,7 +139,7 @@ func TestSimulatedDeployments(t *testing.T) {
 					d.addFailure("no key waits without a cause: %v; %+v, after %q", err, shape, d.events)
 				}
 				t.Logf("%+v: %d records, %d done, after %q", shape, len(d.writtenAt), d.effects.Records(), d.events)
-				if _, err := kadm.NewClient(d.client).DeleteTopic(t.Context(), deployedTopic); err != nil { // with its failing key, the cluster is not well
+				if _, err := kadm.NewClient(d.client).DeleteTopic(t.Context(), deployedTopic); err != nil { // with its failing key, the cluster is unhealthy
 					d.addFailure("could not delete the queue: %v", err)
 				}
 			})

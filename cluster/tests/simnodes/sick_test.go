@@ -62,7 +62,7 @@ func (d *dataSimulation) asideProblem() string {
 	}
 	for _, b := range m.Live() {
 		if note, isAside := control.SlowNoteOf(m, b.Broker); isAside {
-			return fmt.Sprintf("broker %d is set aside: %+v", b.Broker, note)
+			return fmt.Sprintf("broker %d is demoted: %+v", b.Broker, note)
 		}
 	}
 	return ""

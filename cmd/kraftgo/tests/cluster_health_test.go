@@ -28,12 +28,12 @@ func TestHealthWhenABrokerDies(t *testing.T) {
 	sh.WaitForTopic(t, "t")
 	sh.Must(t, "", "cluster", "health", "--wait", "60s")
 	watch := sh.Start(t, "cluster", "health", "--watch")
-	watch.ReadUntil(t, "the cluster is well")
+	watch.ReadUntil(t, "the cluster is healthy")
 	two.Stop()
 	watch.ReadUntil(t, "PROBLEM  writes with acks=all are refused")
 	out, stderr, code := sh.Run("", "cluster", "health", "--wait=3s", "--format", "json")
 	report := commandtest.Parse[healthReport](t, out)
-	if code != 2 || report.Healthy || !strings.Contains(stderr, "the cluster is not well") || !strings.Contains(stderr, "waiting, because ") {
+	if code != 2 || report.Healthy || !strings.Contains(stderr, "the cluster is unhealthy") || !strings.Contains(stderr, "waiting, because ") {
 		t.Errorf("exit %d, %s%s; want 2, and the problems that are left", code, out, stderr)
 	}
 	kinds := map[string]problemReport{}
@@ -50,7 +50,7 @@ func TestHealthWhenABrokerDies(t *testing.T) {
 		t.Errorf("%d details, %d problems and %d notes; want a detail for each", len(report.Details), len(report.Problems), len(report.Notes))
 	}
 	two.Start()
-	if out := sh.Must(t, "", "cluster", "health", "--wait"); !strings.Contains(out, "the cluster is well") {
+	if out := sh.Must(t, "", "cluster", "health", "--wait"); !strings.Contains(out, "the cluster is healthy") {
 		t.Errorf("--wait has printed %s", out)
 	}
 }
@@ -112,5 +112,5 @@ func TestHealthNamesDeadLettersThatCannotBeWritten(t *testing.T) {
 	q.Want("group describe GROUP", 0, "dead-pending 1", "PROBLEM: share group GROUP cannot finish records in TOPIC-0: ")
 	q.UseDeadLetters("false")
 	q.AwaitLetters(1)
-	wait.Until(t, "the cluster is well", func() bool { _, _, code := sh.Run("", "cluster", "health"); return code == 0 })
+	wait.Until(t, "the cluster is healthy", func() bool { _, _, code := sh.Run("", "cluster", "health"); return code == 0 })
 }

@@ -230,11 +230,11 @@ func waitUntilWell(t *testing.T, sh *commandtest.Shell) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); ; {
 		out, _, _ := sh.Run("", "cluster", "health")
-		if strings.Contains(out, "the cluster is well") {
+		if strings.Contains(out, "the cluster is healthy") {
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatalf("after 30 s the cluster is not well:\n%s", out)
+			t.Fatalf("after 30 s the cluster is unhealthy:\n%s", out)
 		}
 	}
 }

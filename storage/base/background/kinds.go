@@ -8,7 +8,7 @@ type Kind struct {
 }
 
 const (
-	checkDisk   = "check the room, the permissions and the errors of that disk"
+	checkDisk   = "check the free space, the permissions and the errors of that disk"
 	checkBucket = "check that the broker may read, write, list and delete in the bucket; 'kraftgo bucket status' shows more"
 	checkLog    = "look for errors in the broker's log"
 )

@@ -58,7 +58,7 @@ func withClients(c *cli.Context, q clientreport.Query, do func(operate.ClientLis
 			output.PrintNote(c, "note: the clients of these brokers are missing, since they have not reported: %s", operate.FormatIDs(list.Silent))
 		}
 		if list.Omitted > 0 {
-			output.PrintNote(c, "note: the brokers had no room for %s", plural.Count(list.Omitted, "client"))
+			output.PrintNote(c, "note: the brokers had no memory for %s", plural.Count(list.Omitted, "client"))
 		}
 		return do(list)
 	})

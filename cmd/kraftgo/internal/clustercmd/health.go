@@ -106,7 +106,7 @@ func newHealthReport(h operate.Health) healthReport {
 
 func (r healthReport) addTo(t *output.Table) {
 	if r.Healthy {
-		t.AddRow("the cluster is well")
+		t.AddRow("the cluster is healthy")
 	}
 	if r.isUnknown {
 		t.AddRow("the brokers and topics that this user may see show no problem; the rest is unknown")
@@ -154,7 +154,7 @@ func printHealth(c *cli.Context, report healthReport) error {
 	case report.isUnknown:
 		return exit.Refuse("the health of the cluster is unknown, since this user may not describe the cluster")
 	case !report.Healthy:
-		return exit.Refuse("the cluster is not well")
+		return exit.Refuse("the cluster is unhealthy")
 	case report.isPartial:
 		output.PrintNote(c, "warning: not everything was checked; the notes say what is unknown")
 	}

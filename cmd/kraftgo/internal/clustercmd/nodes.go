@@ -58,7 +58,7 @@ func formatState(b *operate.Broker) string {
 	case b.Cordoned:
 		return string(b.State) + ", cordoned"
 	case b.SetAside:
-		return string(b.State) + ", set aside"
+		return string(b.State) + ", demoted"
 	}
 	return string(b.State)
 }

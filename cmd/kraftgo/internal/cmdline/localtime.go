@@ -13,6 +13,6 @@ import (
 // a time zone.
 func NoteLocalTime(c *cli.Context, flag, text string) {
 	if t, ok := syntax.ParseLocalTime(text, time.Local); ok {
-		fmt.Fprintf(c.App.ErrWriter, "kraftgo: --%s %s is taken for %s\n", flag, text, t.Format(time.RFC3339))
+		fmt.Fprintf(c.App.ErrWriter, "kraftgo: --%s %s is read as %s\n", flag, text, t.Format(time.RFC3339))
 	}
 }

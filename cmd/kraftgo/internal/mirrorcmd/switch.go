@@ -341,7 +341,7 @@ func mirrorVerify(c *cli.Context) error {
 		}
 		for _, topic := range list {
 			if slices.ContainsFunc(topic.Differences, func(p operate.MirrorPartitionProblem) bool { return p.IsStopped }) {
-				return exit.Refuse("topic %s differs from its source. Until its cut-over, 'kraftgo topic delete %s' on this cluster makes the mirror copy it anew", escape.Name(topic.Topic), escape.Argument(topic.Topic))
+				return exit.Refuse("topic %s differs from its source. Until its cut-over, 'kraftgo topic delete %s' on this cluster makes the mirror copy it again", escape.Name(topic.Topic), escape.Argument(topic.Topic))
 			}
 		}
 		if slices.ContainsFunc(list, func(topic operate.MirrorComparison) bool { return len(topic.Differences) > 0 }) {

@@ -53,7 +53,7 @@ func schemaAmbiguous(c *cli.Context) error {
 				t.AddRow(v.Subject, v.Version, v.ID, v.IsDeleted, operate.FormatNames(v.Messages))
 			}
 			t.AddLine("If producers write one of these messages as a record, declare it before the maps in its file, register that as the latest version,")
-			t.AddLine("and build the producers anew. Those in Go must use that version, and register none. See 'kraftgo manual schemas'.")
+			t.AddLine("and rebuild the producers. Those in Go must use that version, and register none. See 'kraftgo manual schemas'.")
 		})
 	})
 }

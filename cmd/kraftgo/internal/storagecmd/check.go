@@ -225,14 +225,14 @@ func printSteps(out io.Writer, steps []nextStep) {
 
 // These are the next steps.
 const (
-	fetchAnew = "If other brokers have these partitions ('kraftgo topic describe TOPIC'), remove these directories and start the node: it fetches the partitions anew. " +
+	fetchAnew = "If other brokers have these partitions ('kraftgo topic describe TOPIC'), remove these directories and start the node: it fetches the partitions again. " +
 		"If not, 'kraftgo storage repair' keeps all records that are valid. When a broker of Apache Kafka starts, it may delete all records of a log from the damaged place on. So copy these directories before you start it."
 	remakeIndexes       = "Remove these files and start the node: it makes them again from the records."
 	restoreTier         = "Do not remove these files, and no repair helps. Start the node. If the partition gets no leader, 'kraftgo topic elect --unclean' makes a replica take the records from the bucket; below level 5, use 'kraftgo topic restore'."
 	startNode           = "Start the node: it repairs this by itself, from another broker if records are missing. If a partition gets no leader, 'kraftgo cluster health' names the election."
-	startAfterWALDamage = "Start the node. After a power cut it fetches its partitions anew. One that no other broker has needs 'kraftgo topic elect TOPIC --unclean'."
-	remakeMetadataFile  = "'kraftgo storage repair' makes this file anew. Do not remove it: a broker of Apache Kafka does not use a log without it."
-	repairFile          = "The node does not start with this file. 'kraftgo storage repair' makes it anew."
+	startAfterWALDamage = "Start the node. After a power cut it fetches its partitions again. One that no other broker has needs 'kraftgo topic elect TOPIC --unclean'."
+	remakeMetadataFile  = "'kraftgo storage repair' rebuilds this file. Do not remove it: a broker of Apache Kafka does not use a log without it."
+	repairFile          = "The node does not start with this file. 'kraftgo storage repair' rebuilds it."
 	checkAsNodeUser     = "If the system says 'permission denied', run the check as the user that the node runs as. Otherwise the disk is failing: replace it."
 	completeCompaction  = "Start the node that has this directory: the start completes the compaction. Then stop the node, and check again."
 )

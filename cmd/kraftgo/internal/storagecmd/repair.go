@@ -107,7 +107,7 @@ func (p *repairPrinter) run(plans []*inspect.Plan) error {
 	if !p.c.Bool("yes") {
 		next := "start the node. While it runs, it replaces the damaged records with those of the other broker, and nothing is lost."
 		if p.isKafka {
-			next = "remove the partition's directory on this machine, and start the broker. It fetches the partition anew, and nothing is lost."
+			next = "remove the partition's directory on this machine, and start the broker. It fetches the partition again, and nothing is lost."
 		}
 		fmt.Fprintf(p.c.App.ErrWriter, "\nIf another broker has one of these partitions ('kraftgo topic describe TOPIC'), do not repair that partition:\n%s\n", next)
 		return errors.New("nothing was changed. Say --yes if no other broker has these partitions")
@@ -229,13 +229,13 @@ func describePlan(p *inspect.Plan) string {
 	case p.Refusal != "":
 		fmt.Fprintf(&out, "  cannot be repaired: %s\n", p.Refusal)
 	case p.RebuildsManifest():
-		fmt.Fprintf(&out, "  repair: make the list of partitions anew, from its valid lines and from the directories of the partitions. The partitions can be checked only after that\n")
+		fmt.Fprintf(&out, "  repair: rebuild the list of partitions, from its valid lines and from the directories of the partitions. The partitions can be checked only after that\n")
 	case p.CompletesCompaction():
 		fmt.Fprintf(&out, "  repair: complete what was interrupted. The partition can be checked only after that\n")
 	case slices.ContainsFunc(p.Findings, isWALDamage):
 		fmt.Fprintf(&out, "  repair: only keeps a copy of the write-ahead log, so start the node instead. The newest records may be lost\n")
 	case len(p.Lost) == 0:
-		fmt.Fprintf(&out, "  repair: make the damaged files anew. No record is lost\n")
+		fmt.Fprintf(&out, "  repair: rebuild the damaged files. No record is lost\n")
 	default:
 		fmt.Fprintf(&out, "  repair: keep all valid records at their offsets. Consumers continue after the lost ones:\n")
 		for i, l := range p.Lost {
