@@ -30,6 +30,25 @@ func TestTopLevelFoldersFormNoCircle(t *testing.T) {
 	}
 }
 
+// Tests are left out here, since those of any folder may start a whole node.
+func TestFoldersOfClusterFormNoCircle(t *testing.T) {
+	arrows := folderArrows{}
+	for _, f := range tree(t) {
+		file, isInCluster := strings.CutPrefix(f.name, "cluster/")
+		for _, i := range f.imports() {
+			if imported, ok := strings.CutPrefix(i, module+"cluster/"); ok && isInCluster && !f.isTest && rankOf(f.folder) < rankOf("cluster/tests") {
+				arrows.add(file, imported)
+			}
+		}
+	}
+	if len(arrows["node"]) == 0 {
+		t.Fatal("found no import of cluster/node: the test looks in the wrong place")
+	}
+	if circle := arrows.circle(); circle != nil {
+		t.Errorf("folders of cluster import each other; want what they share moved to the lowest of them:\n%s", strings.Join(circle, "\n"))
+	}
+}
+
 func TestCirclesAreFound(t *testing.T) {
 	arrows := folderArrows{}
 	for _, i := range [][2]string{{"a/a.go", "b"}, {"a/a.go", "c"}, {"b/x/x.go", "c/y"}, {"c/c.go", "c/y"}, {"c/c.go", "d"}} {
