@@ -2,8 +2,6 @@ package recordcmd
 
 import (
 	"context"
-	"encoding/binary"
-	"io"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -17,33 +15,20 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 )
 
-// serveElection answers requests for metadata about a topic t, whose partition has no leader until a time.
-// A real node cannot be made to elect at a chosen moment.
-func serveElection(conn net.Conn, electedAt time.Time) {
-	defer conn.Close()
-	for {
-		var size uint32
-		if binary.Read(conn, binary.BigEndian, &size) != nil {
-			return
+// electing answers requests for metadata about a topic t, whose partition has no leader until a time.
+func electing(electedAt time.Time) func(kmsg.Request) kmsg.Response {
+	return func(request kmsg.Request) kmsg.Response {
+		if request.Key() != kmsg.Metadata.Int16() {
+			return &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: int16(kmsg.Metadata), MaxVersion: 8}}}
 		}
-		request := make([]byte, size)
-		if _, err := io.ReadFull(conn, request); err != nil {
-			return
+		partition := kmsg.MetadataResponseTopicPartition{Leader: 1, Replicas: []int32{1}}
+		if time.Now().Before(electedAt) {
+			partition.Leader = -1
 		}
-		var response kmsg.Response = &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: int16(kmsg.Metadata), MaxVersion: 8}}}
-		if kmsg.Key(binary.BigEndian.Uint16(request)) == kmsg.Metadata {
-			partition := kmsg.MetadataResponseTopicPartition{Leader: 1, Replicas: []int32{1}}
-			if time.Now().Before(electedAt) {
-				partition.Leader = -1
-			}
-			response = &kmsg.MetadataResponse{
-				Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "127.0.0.1", Port: 1}},
-				Topics:  []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{partition}}},
-			}
+		return &kmsg.MetadataResponse{
+			Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "127.0.0.1", Port: 1}},
+			Topics:  []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{partition}}},
 		}
-		response.SetVersion(int16(binary.BigEndian.Uint16(request[2:])))
-		body := response.AppendTo(request[4:8]) // after the correlation id
-		conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
 	}
 }
 
@@ -62,9 +47,7 @@ func TestARunWaitsAMomentForAnElection(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			electedAt := time.Now().Add(c.election)
 			client, err := kgo.NewClient(kgo.Dialer(func(context.Context, string, string) (net.Conn, error) {
-				near, far := net.Pipe()
-				go serveElection(far, electedAt)
-				return near, nil
+				return dialFake(electing(electedAt)), nil
 			}))
 			if err != nil {
 				t.Fatal(err)

@@ -66,7 +66,6 @@ type shareRun struct {
 	shareGroup string
 	topicIDs   map[string]kadm.TopicID // of the topics that members know; zero: the topic is deleted
 	pace       sharePace
-	failedAcks atomic.Int64 // acknowledgements of a partition that were refused or lost
 }
 
 // do prints records, and accepts each after it was written.
@@ -159,8 +158,9 @@ func (r *shareRun) beginsAtTheEnd(s *connection.Session) bool {
 // runMember joins the group, and prints records while recordsPerFetch is the right number. When it
 // leaves, the client releases the records that were not accepted.
 func (r *shareRun) runMember(ctx context.Context, s *connection.Session, recordsPerFetch int) error {
+	acks := &ackReporter{c: r.c}
 	options := append(slices.Clip(s.Options),
-		kgo.ShareGroup(r.shareGroup), kgo.ConsumeTopics(r.topics...), kgo.ShareAckCallback(r.noteAcks), kgo.WithHooks(&outageReporter{c: r.c}),
+		kgo.ShareGroup(r.shareGroup), kgo.ConsumeTopics(r.topics...), kgo.ShareAckCallback(acks.note), kgo.WithHooks(&outageReporter{c: r.c}),
 		kgo.ShareMaxRecords(int32(recordsPerFetch)), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(shareFetchWait))
 	if r.regex {
 		options = append(options, kgo.ConsumeRegex())
@@ -181,13 +181,21 @@ func (r *shareRun) runMember(ctx context.Context, s *connection.Session, records
 			err = r.printRecords(ctx, client, fetches.Records())
 		}
 	}
+	if err == errLockExpired {
+		err = nil // a new member goes on
+	}
 	ackCtx, cancel := context.WithTimeout(context.Background(), connection.ReachTimeout)
 	defer cancel()
-	if before := r.failedAcks.Load(); (client.FlushAcks(ackCtx) != nil || r.failedAcks.Load() > before) && err == nil {
+	if !acks.finish(ackCtx, client) && err == nil {
 		return exit.Refuse("group %s has not confirmed the last records that were printed, and may deliver them again", r.shareGroup)
 	}
 	return err
 }
+
+// errLockExpired ends a member that has a record whose lock has expired, because the output was blocked or because the
+// client has fetched it ahead. A broker refuses its release, and with it the accepted records of the same request. So
+// the release is left to the close, which follows their confirmation.
+var errLockExpired = errors.New("the lock of a record has expired")
 
 // printRecords accepts or releases each record, unless it returns an error or ctx ends.
 func (r *shareRun) printRecords(ctx context.Context, client *kgo.Client, polled []*kgo.Record) error {
@@ -203,10 +211,8 @@ func (r *shareRun) printRecords(ctx context.Context, client *kgo.Client, polled 
 		if ctx.Err() != nil || !r.schemas.Decode(ctx, record) {
 			return nil
 		}
-		// The output was blocked for so long that another member may have the record now.
 		if time.Now().After(record.AcquisitionDeadline()) {
-			record.Ack(kgo.AckRelease)
-			continue
+			return errLockExpired
 		}
 		isWritten, err := r.write(ctx, record, overdue.C, func() {
 			if r.piped == nil {
@@ -221,7 +227,7 @@ func (r *shareRun) printRecords(ctx context.Context, client *kgo.Client, polled 
 			r.pace.slowDown()
 			flushCtx, cancel := context.WithTimeout(ctx, patience)
 			defer cancel()
-			_ = client.FlushAcks(flushCtx) // noteAcks reports a failure
+			_ = client.FlushAcks(flushCtx) // the ackReporter prints a failure
 		})
 		if err != nil {
 			record.Ack(kgo.AckRelease) // before the close, in which an ordered queue would not take it for a failure
@@ -268,12 +274,29 @@ func (r *shareRun) write(ctx context.Context, record *kgo.Record, ticks <-chan t
 	}
 }
 
-// noteAcks is the client's callback for the results of acknowledgements.
-func (r *shareRun) noteAcks(_ *kgo.Client, results kgo.ShareAckResults) {
+// ackReporter tells the user when printed records of a member may be delivered again.
+type ackReporter struct {
+	c          *cli.Context
+	failures   atomic.Int64 // acknowledgements of a partition that were refused or lost
+	isFinished atomic.Bool  // later acknowledgements only release records that were never printed
+}
+
+// note is the client's callback for the results of acknowledgements.
+func (a *ackReporter) note(_ *kgo.Client, results kgo.ShareAckResults) {
 	for _, result := range results {
-		if result.Err != nil {
-			r.failedAcks.Add(1)
-			output.PrintNote(r.c, "kraftgo: printed records of %s-%d may be delivered again: %v", result.Topic, result.Partition, result.Err)
+		if result.Err != nil && !a.isFinished.Load() {
+			a.failures.Add(1)
+			output.PrintNote(a.c, "kraftgo: printed records of %s-%d may be delivered again: %v", result.Topic, result.Partition, result.Err)
 		}
 	}
+}
+
+// finish sends the last acknowledgements of printed records, and reports whether they were confirmed.
+func (a *ackReporter) finish(ctx context.Context, member *kgo.Client) bool {
+	before := a.failures.Load()
+	if member.FlushAcks(ctx) != nil {
+		return false
+	}
+	a.isFinished.Store(true)
+	return a.failures.Load() == before
 }
