@@ -66,7 +66,7 @@ const (
 // of the next leader raises the epoch again if a log has a higher one.
 func (s *State) BeginHistory(id HistoryID, highestTerm wire.Term) wire.Term {
 	m := &s.image
-	if m.Level() >= LevelOfLineage {
+	if m.Level() >= levelOfLineage {
 		s.beginBranch(id.ID, m.index) // before the index rises past those of the lost commands
 	}
 	m.historyID = id

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/wire"
@@ -18,6 +17,13 @@ const VersionFeature = "kraftgo.version"
 // a cluster may be lower: [Image.Level] returns it. All record types and fields that one release
 // adds need the same level. So only the first addition after a release raises MaxLevel, by one.
 const MaxLevel int16 = 8
+
+// MinLevel is the level of the previous release, and the lowest one at which this program serves. The metadata of a lower
+// level is read, and migrated before anything else happens.
+const MinLevel int16 = 7
+
+// NeedsMigration reports whether the metadata is of a level below [MinLevel].
+func (m *Image) NeedsMigration() bool { return m.Level() > 0 && m.Level() < MinLevel }
 
 // LevelOfClientIdentities is the lowest level at which every broker tells the controller which
 // client has sent a request that the broker forwards. At lower levels, ACLs and quotas are not
@@ -297,49 +303,6 @@ func Release(level int16) string {
 	return releases[level-1]
 }
 
-// levelOfType has the levels of the record types that were introduced after level 1.
-var levelOfType = map[RecordType]int16{TypeDelegationToken: 2, TypeRemoveDelegationToken: 2}
-
-// levelled is implemented by records with fields that were added after their type was introduced.
-// The method level returns the lowest level at which the record may have the fields that are set in
-// it.
-type levelled interface{ level() int16 }
-
-// levelOfResource has the levels of the resource types that were introduced after level 1.
-var levelOfResource = map[ResourceType]int16{
-	ResourceCluster:        LevelOfFoundedSettings,
-	ResourceGroup:          LevelOfConsumerGroups,
-	ResourceBalance:        LevelOfBalancer,
-	ResourceMirror:         LevelOfMirrors,
-	ResourceMirroredTopic:  LevelOfMirrors,
-	ResourceMirroredAccess: LevelOfMirrors,
-	ResourceBrokerNotes:    LevelOfBrokerNotes,
-	ResourceGroupNotes:     LevelOfGroupNotes,
-	ResourceBackup:         LevelOfBackups,
-	ResourceRegistry:       LevelOfSchemas,
-	ResourceLineage:        LevelOfLineage,
-}
-
-// laterAnnotations are the keys that are no settings, and were introduced after their resource type.
-// A key that ends with a dot stands for all keys with this prefix.
-var laterAnnotations = []struct {
-	resource ResourceType
-	key      string
-	level    int16
-}{
-	{ResourceTopic, TieredByDefaultKey, LevelOfDefaultTiering},
-	{ResourceCluster, TwoInSyncKey, LevelOfSharedMinimum},
-	{ResourceCluster, KeptPrefix, LevelOfKeptSettings},
-	{ResourceCluster, StrictCutOverKey, LevelOfSourceDefaults},
-	{ResourceCluster, OpenRegistryKey, LevelOfOpenRegistry},
-	{ResourceMirroredTopic, "source.defaults", LevelOfSourceDefaults},
-	{ResourceBrokerNotes, "settings", LevelOfKeptSettings},
-	{ResourceBrokerNotes, "full.", LevelOfFullDirectories},
-	{ResourceBrokerNotes, "aside.recall", LevelOfRecalls},
-	{ResourceBrokerNotes, "aside.bucket", LevelOfBucketAccess},
-	{ResourceBrokerNotes, "slow.probation", LevelOfProbations},
-}
-
 // scopeOfResource has the resource types whose keys can be settings.
 var scopeOfResource = map[ResourceType]config.Scope{
 	ResourceTopic:         config.Topic,
@@ -356,56 +319,14 @@ func (t ResourceType) SettingsScope() (scope config.Scope, ok bool) {
 	return scope, ok
 }
 
-func (c *ConfigRecord) level() int16 {
-	level := levelOfResource[c.Resource.Type]
-	if scope, ok := c.Resource.Type.SettingsScope(); ok {
-		level = max(level, config.LevelOf(scope, c.Name, c.Value))
-	}
-	for _, a := range laterAnnotations {
-		matches := c.Name == a.key || strings.HasSuffix(a.key, ".") && strings.HasPrefix(c.Name, a.key)
-		if matches && a.resource == c.Resource.Type {
-			level = max(level, a.level)
-		}
-	}
-	return level
-}
-
-func (p *PartitionRecord) level() int16 {
-	if p.Transfer.IsPending {
-		return LevelOfLeaderTransfers
-	}
-	if p.AwaitsTier {
-		return LevelOfKeptTiers
-	}
-	if p.LossEpoch != 0 {
-		return LevelOfLossEpochs
-	}
-	return 1
-}
-
-func (p *PartitionChange) level() int16 {
-	if p.Transfer.IsPending {
-		return LevelOfLeaderTransfers
-	}
-	if p.TierWait != TierWaitStays {
-		return LevelOfKeptTiers
-	}
-	if p.MayLoseRecords {
-		return LevelOfLossEpochs
-	}
-	if p.LeastLeaderEpoch != 0 {
-		return LevelOfMirrors
-	}
-	return 1
-}
-
 // LevelOf returns the lowest level at which a record may be written.
 func LevelOf(r Record) int16 {
-	level := max(1, levelOfType[r.Type()])
-	if l, ok := r.(levelled); ok {
-		level = max(level, l.level())
+	if c, ok := r.(*ConfigRecord); ok {
+		if scope, ok := c.Resource.Type.SettingsScope(); ok {
+			return max(MinLevel, config.LevelOf(scope, c.Name))
+		}
 	}
-	return level
+	return MinLevel
 }
 
 // LevelTooLowError is the type of the error of a change that needs a higher level of

@@ -9,39 +9,24 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// extendedRecord is a record with a field that was added at level 2.
-type extendedRecord struct {
-	ProducerIDs
-	hasNewField bool
-}
-
-func (y *extendedRecord) level() int16 {
-	if y.hasNewField {
-		return 2
-	}
-	return 1
-}
-
-// CheckLevel refuses records and fields that need a higher level than the finalised one, unless an
-// earlier record of the same command raises the level to theirs.
+// CheckLevel refuses records that need a higher level than the finalised one, unless an earlier record of the same
+// command raises the level to theirs. So metadata of an older release takes no change before its migration.
 func TestRecordsAboveTheFinalizedLevelAreRefused(t *testing.T) {
-	levelOfType[TypeBrokerIDs] = 3 // for this test, BrokerIDs is a record type that was added at level 3
-	defer delete(levelOfType, TypeBrokerIDs)
+	const older = MinLevel - 1
 	raise := func(to int16) Record { return &Feature{Name: VersionFeature, Level: to} }
+	setting := &ConfigRecord{Resource: Resource{ResourceTopic, "t"}, Name: "retention.ms"}
 	for name, c := range map[string]struct {
 		finalized int16
 		records   []Record
 		wantNeeds int16 // the level in the error; 0: no error
 	}{
-		"records and fields of level 1":           {1, []Record{&Cluster{}, &extendedRecord{}}, 0},
-		"a field above the finalised level":       {1, []Record{&Cluster{}, &extendedRecord{hasNewField: true}}, 2},
-		"a field of the finalised level":          {2, []Record{&extendedRecord{hasNewField: true}}, 0},
-		"a record above the finalised level":      {2, []Record{&BrokerIDs{}}, 3},
-		"an earlier record raises the level":      {1, []Record{raise(3), &BrokerIDs{}, &extendedRecord{hasNewField: true}}, 0},
-		"a later record raises the level":         {1, []Record{&BrokerIDs{}, raise(3)}, 3},
-		"another feature is raised":               {1, []Record{&Feature{Name: "other", Level: 3}, &BrokerIDs{}}, 3},
-		"the cluster is founded":                  {0, []Record{&Cluster{}, raise(3), &BrokerIDs{}}, 0},
-		"the cluster is founded at a lower level": {0, []Record{raise(1), &extendedRecord{hasNewField: true}}, 2},
+		"records of the finalised level":     {MinLevel, []Record{&BrokerIDs{}, setting}, 0},
+		"a record above the finalised level": {older, []Record{&BrokerIDs{}}, MinLevel},
+		"a setting above it":                 {older, []Record{setting}, MinLevel},
+		"an earlier record raises the level": {older, []Record{raise(MinLevel), &BrokerIDs{}}, 0},
+		"a later record raises the level":    {older, []Record{&BrokerIDs{}, raise(MinLevel)}, MinLevel},
+		"another feature is raised":          {older, []Record{&Feature{Name: "other", Level: MinLevel}, &BrokerIDs{}}, MinLevel},
+		"the cluster is founded":             {0, []Record{&Cluster{}, raise(MaxLevel), &BrokerIDs{}}, 0},
 	} {
 		s := NewState()
 		if c.finalized > 0 {

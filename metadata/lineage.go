@@ -18,10 +18,14 @@ import (
 // branchKey is the only setting of a branch: the index of the last command before it.
 const branchKey = "after"
 
+// levelOfLineage is the level with which the lineage begins. Logs of the levels below are still applied, and must lead to
+// the same hashes as in the releases that wrote them.
+const levelOfLineage = 6
+
 // maxBranches is how many branches are kept. That is enough for about 1,000 restarts of brokers.
 const maxBranches = 2048
 
-// Position identifies an image, also among forks of the log. It is zero below [LevelOfLineage].
+// Position identifies an image, also among forks of the log. It is zero below levelOfLineage.
 type Position struct {
 	Branch wire.UUID
 	Index  wire.Index
@@ -72,7 +76,7 @@ func (c *Command) randomID() wire.UUID { return cmp.Or(c.Request, c.Part.Change)
 // extendLineage is called after each command, with the values from before it.
 func (s *State) extendLineage(c *Command, lastIndex wire.Index, lastTerm wire.Term, lastLevel int16) {
 	m := &s.image
-	if m.Level() < LevelOfLineage || c.randomID().IsZero() {
+	if m.Level() < levelOfLineage || c.randomID().IsZero() {
 		return
 	}
 	// A controller whose snapshot includes its memory goes on in the same term. But a broker that
@@ -81,7 +85,7 @@ func (s *State) extendLineage(c *Command, lastIndex wire.Index, lastTerm wire.Te
 		state, ok := r.(*BrokerState)
 		return ok && (state.Fenced || !state.ShuttingDown)
 	})
-	if lastLevel < LevelOfLineage || m.term != lastTerm || changesFencing {
+	if lastLevel < levelOfLineage || m.term != lastTerm || changesFencing {
 		s.beginBranch(c.randomID(), lastIndex)
 	}
 }

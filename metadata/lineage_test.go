@@ -40,7 +40,7 @@ func TestAForkDescendsOnlyFromWhatCameBeforeIt(t *testing.T) {
 		"a recovery":      func(s *State) { s.BeginHistory(HistoryID{1, wire.UUID{1}}, 1) },
 	} {
 		original := NewState()
-		shared := commitIn(t, original, 1, &Feature{Name: VersionFeature, Level: LevelOfLineage}, &RegisterBroker{Broker: 1})
+		shared := commitIn(t, original, 1, &Feature{Name: VersionFeature, Level: levelOfLineage}, &RegisterBroker{Broker: 1})
 		stale := throughSnapshot(t, original)
 		lost := []Position{commitIn(t, original, 1), commitIn(t, original, 2)}
 		fork(stale)
@@ -61,10 +61,10 @@ func TestAForkDescendsOnlyFromWhatCameBeforeIt(t *testing.T) {
 
 func TestTheLineageBeginsWithItsLevelAndIsBounded(t *testing.T) {
 	s := NewState()
-	if p := commitIn(t, s, 1, &Feature{Name: VersionFeature, Level: LevelOfLineage - 1}); p != (Position{}) {
+	if p := commitIn(t, s, 1, &Feature{Name: VersionFeature, Level: levelOfLineage - 1}); p != (Position{}) {
 		t.Fatalf("got position %v below the level, want none", p)
 	}
-	first := commitIn(t, s, 1, &Feature{Name: VersionFeature, Level: LevelOfLineage})
+	first := commitIn(t, s, 1, &Feature{Name: VersionFeature, Level: levelOfLineage})
 	for i := range maxBranches - 1 { // as many elections would take seconds
 		s.applyAndHash(0, &ConfigRecord{Resource{ResourceLineage, strconv.Itoa(i)}, branchKey, new(strconv.Itoa(int(s.image.index)))})
 		s.image.index++

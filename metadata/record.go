@@ -145,7 +145,7 @@ type PartitionRecord struct {
 // TierWait is a change of [PartitionInfo.AwaitsTier].
 type TierWait int8
 
-// All changes but TierWaitStays need [LevelOfKeptTiers].
+// The changes.
 const (
 	TierWaitStays TierWait = iota
 	TierWaitBegins
@@ -161,9 +161,9 @@ type PartitionChange struct {
 	ISR             []wire.BrokerID
 	Leader          wire.BrokerID
 	BumpLeaderEpoch bool
-	// LeastLeaderEpoch becomes the leader epoch if that is lower. It needs [LevelOfMirrors].
+	// LeastLeaderEpoch becomes the leader epoch if that is lower.
 	LeastLeaderEpoch wire.LeaderEpoch
-	// MayLoseRecords makes the resulting leader epoch the LossEpoch. It needs [LevelOfLossEpochs].
+	// MayLoseRecords makes the resulting leader epoch the LossEpoch.
 	MayLoseRecords bool
 	TierWait       TierWait
 

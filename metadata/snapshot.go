@@ -23,6 +23,9 @@ const (
 	maxSnapshotBytes = 4 << 30 // if a snapshot has a greater length, it is damaged
 )
 
+// snapshotHeadBytes is the length of the magic, the version and the length of the body.
+var snapshotHeadBytes = len(snapshotMagic) + 1 + 8
+
 // Snapshot is a copy of a [State]. Besides the image, it has the remembered requests and the parts
 // of a change that is not complete yet, since the effect of further commands depends on them.
 type Snapshot struct {
@@ -81,10 +84,16 @@ func (p *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return written, nil
 }
 
+// SnapshotLevel returns the finalized level in the first bytes of a snapshot, or 0 if they are too few.
+func SnapshotLevel(beginning []byte) int16 {
+	r := wire.NewReader(beginning[min(snapshotHeadBytes, len(beginning)):])
+	return r.Int16()
+}
+
 // ReadSnapshot returns the state in a snapshot. It returns [ErrCorruptSnapshot] if any part of the
 // snapshot is damaged, and [ErrUnknownRecord] if a newer kraftgo wrote it.
 func ReadSnapshot(r io.Reader) (*State, error) {
-	head := make([]byte, len(snapshotMagic)+1+8)
+	head := make([]byte, snapshotHeadBytes)
 	if _, err := io.ReadFull(r, head); err != nil {
 		return nil, fmt.Errorf("%w: head: %w", ErrCorruptSnapshot, err)
 	}

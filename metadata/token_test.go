@@ -22,9 +22,6 @@ func TestTokensKeepTheirEncoding(t *testing.T) {
 		if got := hex.EncodeToString(AppendRecord(nil, c.record)); got != c.want {
 			t.Errorf("%T is encoded as %s, want %s", c.record, got, c.want)
 		}
-		if level := LevelOf(c.record); level != 2 {
-			t.Errorf("%T needs feature level %d, want 2, the first level that has delegation tokens", c.record, level)
-		}
 	}
 }
 

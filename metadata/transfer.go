@@ -4,7 +4,6 @@ import "github.com/kraftgo/kraftgo/wire"
 
 // LeaderTransfer announces a planned change of a partition's leader. While it is pending, the leader
 // acknowledges only records that the next leader has. The zero value says that none is pending.
-// Other values need [LevelOfLeaderTransfers].
 type LeaderTransfer struct {
 	IsPending bool
 	To        wire.BrokerID // the next leader, which is in the ISR

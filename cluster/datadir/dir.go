@@ -12,6 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/storage/base/platform"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -104,6 +106,15 @@ func (d *Dir) Close() error { return d.lock.Close() }
 
 // Write writes the identity to meta.json, and makes it durable.
 func (d *Dir) Write() error { return d.Identity.write(d.Path) }
+
+// StoredMetadata returns the newest metadata in the directory, committed or not. It changes no file.
+func (d *Dir) StoredMetadata() (*metadata.Image, error) {
+	stored, err := quorum.ReadStoredMetadata(filepath.Join(d.Path, metadataName))
+	if err != nil {
+		return nil, err
+	}
+	return stored.State.Image(), nil
+}
 
 // WithdrawStart puts the generation in meta.json back to what it was before this start, after the
 // controller has refused the registration. Otherwise repeated starts of a copy of the directory

@@ -52,7 +52,9 @@ type Identity struct {
 	// know. If it is true, the node sets them aside: it keeps them under another name. If it is
 	// false, the node deletes them. SetAside is true from a recovery until the node has started
 	// with the recovered metadata.
-	SetAside  bool              `json:"setAside,omitempty"`
+	SetAside bool `json:"setAside,omitempty"`
+	// Level is a feature level that the cluster has at least; 0: not known. It spares a start the search for that.
+	Level     int16             `json:"level,omitempty"`
 	Addresses map[string]string `json:"addresses"`
 }
 

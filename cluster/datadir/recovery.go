@@ -299,6 +299,7 @@ func (r *Recovery) replaceMetadata(to metadata.HistoryID, write func(dir string)
 		return "", fmt.Errorf("rename the old metadata that an earlier recovery of generation %d has kept: %w", to.Generation, err)
 	}
 	r.dir.HistoryID, r.dir.SetAside = to.String(), true
+	r.dir.Level = 0 // the recovered metadata may be from before a migration
 	if err := r.dir.Write(); err != nil {
 		return "", err
 	}

@@ -144,17 +144,19 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	supervisor := lifecycle.NewSupervisor(lifecycle.SupervisorOptions{
 		Controller: controller, Quorum: n.quorum, Self: n.dir.ID, SessionTimeout: n.settings.atStart.Membership.SessionTimeout, UsesLeases: n.settings.atStart.Membership.UsesLeases,
 		Probe: client.Probe, Reach: client.Reach, ReplicaStates: client.ReplicaStates, AwaitMetadata: client.AwaitMetadata, Load: client.Load,
-		Vitals: client.Vitals, CheckDisks: client.CheckDisks,
+		Vitals: client.Vitals, CheckDisks: client.CheckDisks, CheckMigration: n.checkMigration,
 		Absences: absences, Settings: n.settings.Settings, Log: n.log, Now: time.Now, AgreedTime: n.clock.Now, Duties: n.duties,
 	})
 	n.controlPlane.controller, n.controlPlane.supervisor = controller, supervisor
 	n.connections.client = client
+	knownLevel := n.dir.Level // the metadata may be older until there is a quorum
 	n.connections.server = calls.NewServer(calls.ServerOptions{
 		Client: client, Metadata: n.metadata, Controller: supervisor, ProducerIDs: controller.AllocateProducerIDs, Broker: n.calledBroker, Partitions: n.partitions.opened, Secrets: n.connections.secrets.State,
 		StartSettings: controller.NoteStartSettings, Meter: n.meter, Fullness: n.partitions.rooms.Fullness, FullDirectories: n.partitions.rooms.FullDirectories,
 
 		BucketAccess: n.backups.access,
 
+		Level:     func() int16 { return max(knownLevel, n.metadata.Image().Level()) },
 		MaxVoters: n.settings.atStart.Controller.Voters,
 		Mirror:    n.serveMirrorCall,
 		Shares:    n.shares.serveCall,

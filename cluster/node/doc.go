@@ -2,7 +2,8 @@
 // package opens and closes the parts in the right order, and gives each part the others that it needs.
 //
 //	Config -> datadir: lock, identity -> sockets -> metadata: local copy, quorum, puller
-//	       -> gossip -> log directory -> safeguards of a new node, registration -> partitions, coordinator
+//	       -> gossip -> the lowest supported level (migration.go) -> log directory
+//	       -> safeguards of a new node, registration -> partitions, coordinator
 //	       -> listeners -> unfenced
 //
 // A node finds the other nodes by gossip, and calls them over the internal listener (package

@@ -49,15 +49,16 @@ type Node struct {
 	duties    *background.TaskStatuses
 	meter     *latencyprobe.Meter
 
-	seeds     seeds.Seeds
-	dir       *datadir.Dir
-	last      *laststart.Settings
-	inherited map[string]string // see [laststart.WeakNodeError]
-	sockets   sockets.Sockets
-	security  *protection.Security
-	metrics   *metrics.Metrics
-	reports   map[*problems.Report]func() any // see publish
-	admin     *admin.Server
+	seeds      seeds.Seeds
+	dir        *datadir.Dir
+	last       *laststart.Settings
+	mayMigrate bool              // the operator has asked for it, or has recovered the quorum and so given up the way back
+	inherited  map[string]string // see [laststart.WeakNodeError]
+	sockets    sockets.Sockets
+	security   *protection.Security
+	metrics    *metrics.Metrics
+	reports    map[*problems.Report]func() any // see publish
+	admin      *admin.Server
 
 	metadata     *feed.LocalCopy
 	quorum       *quorum.Quorum
@@ -123,7 +124,7 @@ func start(ctx context.Context, c Config, inherited map[string]string) (*Node, e
 	n.logQueue, n.endLog, n.inherited = logQueue, endLog, inherited
 	defer context.AfterFunc(ctx, n.run.cancel)()
 	n.run.starting.Store(true)
-	for _, step := range []func() error{n.openDirectory, n.bindSockets, n.openMetadata, n.joinGossip, n.openStorage, n.register, n.openPartitions, n.serve, n.openConsole} {
+	for _, step := range []func() error{n.openDirectory, n.checkLevel, n.bindSockets, n.openMetadata, n.joinGossip, n.awaitLevel, n.openStorage, n.register, n.openPartitions, n.serve, n.openConsole} {
 		if err := step(); err != nil {
 			ctx, cancel := context.WithTimeout(context.Background(), abortTimeout)
 			defer cancel()

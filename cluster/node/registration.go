@@ -56,6 +56,9 @@ func (n *Node) register() error {
 			return errors.Join(refusal, err)
 		}
 	}
+	if m := n.metadata.Image(); refusal != nil && refusal.Code == wire.ErrUnsupportedVersion && m.NeedsMigration() {
+		return oldClusterError(m)
+	}
 	if refusal != nil && refusal.Code == wire.ErrInconsistentClusterID {
 		return fmt.Errorf("meta.json in data directory %s names cluster %s, but the controller belongs to another cluster. The controller says: %s", n.config.Data, n.dir.Cluster, refusal.Message)
 	}
@@ -167,10 +170,11 @@ func (n *Node) noteRegistration(id wire.BrokerID) error {
 	}
 	n.connections.brokerID.Store(int32(id))
 	n.settings.Broker = id
-	if n.dir.Broker == id && n.dir.ClusterExists {
-		return nil // meta.json has both already
+	if n.dir.Broker == id && n.dir.ClusterExists && n.dir.Level == metadata.MinLevel {
+		return nil // meta.json has all that already
 	}
 	n.dir.Broker, n.dir.ClusterExists = id, true
+	n.dir.Level = metadata.MinLevel // no controller accepts this release below it
 	return n.dir.Write()
 }
 

@@ -39,8 +39,8 @@ const (
 // settings from the brokers, and decides by the same rules as they do. If the caller has no host,
 // only the ACLs for clients at every address apply.
 //
-// CheckAccess does not read the cluster's metadata level. Below [metadata.LevelOfClientIdentities],
-// brokers do not enforce ACLs yet, and allow everything. In such a cluster, CheckAccess can return
+// CheckAccess does not read the cluster's metadata level. At level 1,
+// brokers do not enforce ACLs, and allow everything. In such a cluster, CheckAccess can return
 // that an operation is not allowed although the brokers allow it.
 func (c *Client) CheckAccess(ctx context.Context, caller auth.Caller, op auth.Operation, resource auth.Resource) (Access, error) {
 	list, err := c.ACLs(ctx, ACLFilter{Type: resource.Type, Name: resource.Name})

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
@@ -114,7 +113,7 @@ func (f *findings) assessBrokerSettings(o *Observations, id int32, settings valu
 // howToSet returns how all brokers get a setting, written as NAME=VALUE, that Apache Kafka and
 // release 0.2 read only at their start.
 func (o *Observations) howToSet(pair string) string {
-	if level := o.Features.Feature(LevelFeature); level != nil && level.Finalized >= metadata.LevelOfRunningSettings {
+	if level := o.Features.Feature(LevelFeature); level != nil && level.Finalized >= levelOfRunningSettings {
 		return fmt.Sprintf("'kraftgo config set brokers %s'", escape.Argument(pair))
 	}
 	return "set " + pair + " in the settings file of each broker"

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/report/admincall"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
@@ -15,7 +14,7 @@ import (
 // protectsCompactedTopics reports whether raising [LevelFeature] from one level to another makes the
 // replicas of a partition agree on the removal of tombstones and markers.
 func protectsCompactedTopics(from, to int16) bool {
-	return from < metadata.LevelOfLogDescriptions && to >= metadata.LevelOfLogDescriptions
+	return from < levelOfSharedRemoval && to >= levelOfSharedRemoval
 }
 
 // NeedsComparison reports whether the replicas of compacted topics should be compared after this

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
@@ -102,7 +101,7 @@ func (h *Health) assessPartitions(s *Survey, moves map[TopicPartition]Reassignme
 func (s *Survey) isUnderMinISR(at TopicPartition) bool {
 	p, ok := s.Topics[at.Topic].Partitions[at.Partition]
 	counted := len(p.Replicas)
-	if level := s.Features.Feature(LevelFeature); level != nil && level.Finalized >= metadata.LevelOfSharedMinimum {
+	if level := s.Features.Feature(LevelFeature); level != nil && level.Finalized >= levelOfSharedMinimum {
 		counted -= len(s.moves[at].Adding)
 	}
 	return ok && p.Leader >= 0 && len(p.ISR) < min(s.MinInSync[at.Topic], counted)

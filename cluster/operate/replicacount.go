@@ -109,7 +109,7 @@ func (c *Client) FindGrowth(ctx context.Context) Growth {
 	}
 	grows, err := c.growsDefaultTopics(ctx, alive[0].ID)
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		level, _ := c.finalizedLevel(ctx) // 0 after an error
+		level, _ := c.FinalizedLevel(ctx) // 0 after an error
 		grows = level > 0
 	}
 	if !grows {

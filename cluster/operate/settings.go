@@ -157,7 +157,7 @@ func (c *Client) refuseMissingSetting(ctx context.Context, r Resource, name stri
 	scope := settingScopes[r.Type]
 	nearest := config.Lookup(scope, config.Nearest(scope, name))
 	if nearest != nil && nearest.Origin != config.Kafka {
-		if level, _ := c.finalizedLevel(ctx); level == 0 { // Apache Kafka, or not known
+		if level, _ := c.FinalizedLevel(ctx); level == 0 { // Apache Kafka, or not known
 			nearest = nil
 		}
 	}

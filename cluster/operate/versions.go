@@ -17,6 +17,13 @@ const buildSetting, releaseSetting = "kraftgo.build", "kraftgo.release"
 // earlyReleases has the releases that do not report their names, by the highest level that they support.
 var earlyReleases = map[int16]string{1: "0.1", 2: "0.2", 3: "0.3"}
 
+// The levels below which a cluster of an older release lacks something that the commands report on.
+const (
+	levelOfRunningSettings = 3 // running brokers accept the settings that are static in Kafka
+	levelOfSharedRemoval   = 3 // replicas agree on the removal of tombstones and markers
+	levelOfSharedMinimum   = 5 // replicas that are being added do not raise the minimum of in-sync replicas
+)
+
 // FindVersions sets Version, Release, MaxLevel and Pod of the brokers that are alive and answer. It sends
 // requests to each of them, since a broker reports only its own version.
 func (c *Client) FindVersions(ctx context.Context, brokers []*Broker) {

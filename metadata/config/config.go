@@ -128,11 +128,6 @@ type Key struct {
 	// Level is the lowest level of the feature kraftgo.version at which the metadata may have the
 	// setting. It is 0 only for a broker setting that no request can change.
 	Level int16
-	// ValueLevels has the levels of those values in OneOf that were added after the setting.
-	ValueLevels map[string]int16
-	// ChangeLevel, unless it is 0, is the lowest level at which a request may change the setting.
-	// Earlier releases know it, but read it only at their start or, for a group, accept only its default.
-	ChangeLevel int16
 	// Synonyms are the broker settings from which the default of a topic setting comes. The first
 	// one that is set gives the default.
 	Synonyms []Synonym
@@ -431,17 +426,13 @@ func Lookup(scope Scope, name string) *Key {
 	return &own
 }
 
-// LevelOf returns the lowest feature level at which the metadata may give a setting a value, or
-// remove it (value nil). It returns 0 if the table has no level for the name.
-func LevelOf(scope Scope, name string, value *string) int16 {
-	k := settingsByName[scopedName{scope, name}]
-	switch {
-	case k == nil:
-		return 0
-	case value == nil:
+// LevelOf returns the lowest feature level at which the metadata may have a setting. It returns 0 if the table has no
+// level for the name.
+func LevelOf(scope Scope, name string) int16 {
+	if k := settingsByName[scopedName{scope, name}]; k != nil {
 		return k.Level
 	}
-	return max(k.Level, k.ValueLevels[k.Canonical(*value)])
+	return 0
 }
 
 // mayDifferByListener reports whether each listener can have a value of its own for the setting

@@ -1,8 +1,8 @@
 package config_test
 
 import (
-	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,55 +11,25 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
-const releasedLevelsFile = "testdata/levels.txt"
-
-var resourceTypes = map[config.Scope]metadata.ResourceType{
-	config.Topic: metadata.ResourceTopic, config.Broker: metadata.ResourceBroker,
-	config.Group: metadata.ResourceGroup, config.ClientMetrics: metadata.ResourceClientMetrics,
-}
-
-// acceptedLevels returns the level from which each setting can be changed, and that of each value
-// with a level of its own. The keys are as in releasedLevelsFile.
-func acceptedLevels() map[string]int16 {
-	levels := map[string]int16{}
-	for _, k := range config.AllSettings {
-		if k.Level == 0 {
-			continue
-		}
-		name := k.Scope.String() + " " + k.Name
-		record := &metadata.ConfigRecord{Resource: metadata.Resource{Type: resourceTypes[k.Scope]}, Name: k.Name}
-		levels[name] = max(metadata.LevelOf(record), k.ChangeLevel)
-		for _, value := range k.OneOf {
-			record.Value = new(" " + value) // values are stored as they were given
-			if level := metadata.LevelOf(record); level > levels[name] {
-				levels[name+"="+value] = level
-			}
-		}
-	}
-	return levels
-}
+const releasedSettingsFile = "testdata/levels.txt"
 
 // In a cluster of mixed versions, every controller must accept the same settings. A new setting
 // with a released level would reach brokers that do not apply it.
-func TestReleasedSettingsKeepTheirLevelsAndNewOnesHaveTheNewest(t *testing.T) {
-	text, err := os.ReadFile(releasedLevelsFile)
+func TestOnlyNewSettingsHaveTheNewestLevel(t *testing.T) {
+	text, err := os.ReadFile(releasedSettingsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	unlisted := acceptedLevels()
-	for line := range strings.Lines(string(text)) {
-		if strings.HasPrefix(line, "#") {
-			continue
+	released := strings.Split(strings.TrimSpace(string(text)), "\n")[1:]
+	var withReleasedLevel []string
+	for _, k := range config.AllSettings {
+		if k.Level > 0 && k.Level < metadata.MaxLevel {
+			withReleasedLevel = append(withReleasedLevel, k.Scope.String()+" "+k.Name)
 		}
-		want, name, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if got := fmt.Sprint(unlisted[name]); got != want {
-			t.Errorf("%s has level %s; want %s, with which it was released", name, got, want)
-		}
-		delete(unlisted, name)
 	}
-	for name, level := range unlisted {
-		if level != metadata.MaxLevel {
-			t.Errorf("%s has level %d; want %d for a new setting, or a line in %s for a released one", name, level, metadata.MaxLevel, releasedLevelsFile)
+	for _, name := range slices.Concat(released, withReleasedLevel) {
+		if slices.Contains(released, name) != slices.Contains(withReleasedLevel, name) {
+			t.Errorf("%s: want level %d for a new setting, and a lower one with a line in %s for a released one", name, metadata.MaxLevel, releasedSettingsFile)
 		}
 	}
 }

@@ -9,13 +9,8 @@ const notDynamic = "Cannot update these configs dynamically"
 // NotDynamicMessage returns the refusal of a setting that a broker reads only at its start.
 func NotDynamicMessage(name string) string { return notDynamic + ": Set(" + name + ")" }
 
-// NotDynamicYetMessage returns the refusal of a setting whose [Key.ChangeLevel] is not finalized.
-func NotDynamicYetMessage(name string, levelTooLow error) string {
-	return NotDynamicMessage(name) + ": " + levelTooLow.Error()
-}
-
-// ParseNotDynamic reports whether a broker's message says that a change needs a restart, which that of
-// [NotDynamicYetMessage] does not. k is the setting, if the message is that of [NotDynamicMessage].
+// ParseNotDynamic reports whether a broker's message says that a change needs a restart. It does not if an older cluster
+// adds that its upgrade must be finalized. k is the setting, if the message is that of [NotDynamicMessage].
 func ParseNotDynamic(message string) (k *Key, needsRestart bool) {
 	rest, ok := strings.CutPrefix(message, notDynamic)
 	if !ok || strings.Contains(rest, "): ") {

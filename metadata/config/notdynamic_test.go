@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"testing"
 )
 
@@ -11,9 +10,6 @@ func TestTheRefusalsOfStaticSettingsKeepTheirTexts(t *testing.T) {
 	const notYet = "Cannot update these configs dynamically: Set(num.partitions): this needs level 3 of the feature kraftgo.version"
 	if got := NotDynamicMessage("log.dirs"); got != static {
 		t.Errorf("got %q, want %q", got, static)
-	}
-	if got := NotDynamicYetMessage("num.partitions", errors.New("this needs level 3 of the feature kraftgo.version")); got != notYet {
-		t.Errorf("got %q, want %q", got, notYet)
 	}
 	for _, c := range []struct {
 		message      string

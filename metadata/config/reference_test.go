@@ -196,11 +196,8 @@ func defaultOf(k *config.Key) string {
 
 func howToChange(k *config.Key) string {
 	text := "live"
-	if level := max(k.Level, k.ChangeLevel); level > 1 {
-		text += fmt.Sprint(" from level ", level)
-	}
-	for _, value := range slices.Sorted(maps.Keys(k.ValueLevels)) {
-		text += fmt.Sprintf(", %s from level %d", code(value), k.ValueLevels[value])
+	if k.Level > metadata.MinLevel {
+		text += fmt.Sprint(" from level ", k.Level)
 	}
 	if k.Scope != config.Broker {
 		return text

@@ -28,9 +28,8 @@ const (
 const StrategyPackage = "io.confluent.kafka.serializers.subject."
 
 var (
-	validations      = []string{ValidationOff, ValidationID, ValidationFull, ValidationStrict, ValidationCountID, ValidationCountFull, ValidationCountStrict}
-	validationLevels = map[string]int16{ValidationStrict: 5, ValidationCountStrict: 5}
-	strategies       = []string{
+	validations = []string{ValidationOff, ValidationID, ValidationFull, ValidationStrict, ValidationCountID, ValidationCountFull, ValidationCountStrict}
+	strategies  = []string{
 		StrategyPackage + "TopicNameStrategy", StrategyPackage + "RecordNameStrategy", StrategyPackage + "TopicRecordNameStrategy",
 		"TopicNameStrategy", "RecordNameStrategy", "TopicRecordNameStrategy",
 	}

@@ -17,8 +17,7 @@ type AlterISR struct {
 	// Synced says that all members of this ISR have synced the acknowledged records, and that the
 	// leader acknowledges only synced records.
 	Synced bool `json:"Synced"`
-	// TransferTo confirms the pending transfer to this broker: it has all acknowledged records. It is
-	// set from [metadata.LevelOfLeaderTransfers] on.
+	// TransferTo confirms the pending transfer to this broker: it has all acknowledged records.
 	TransferTo *wire.BrokerID `json:"TransferTo,omitempty"`
 }
 

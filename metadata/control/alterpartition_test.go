@@ -140,12 +140,14 @@ func TestAlterPartitionResults(t *testing.T) {
 // An AlterPartition that completes a reassignment may take the leadership from its sender.
 func TestAlterPartitionCompletesAReassignment(t *testing.T) {
 	state := newStateWithTopic(t, 3, &metadata.PartitionRecord{Replicas: ids(2, 3, 1), ISR: ids(1, 2), Leader: 1, Adding: ids(3), Removing: ids(1)})
-	records, results, _ := alterAs(state.image(), 1, AlterISR{Topic: testTopicID, ISR: isrMembers(1, 2, 3)})
+	records, _, _ := alterAs(state.image(), 1, AlterISR{Topic: testTopicID, ISR: isrMembers(1, 2, 3)})
+	state.commit(records...)
+	records, results, _ := alterAs(state.image(), 1, AlterISR{Topic: testTopicID, PartitionEpoch: 1, ISR: isrMembers(1, 2, 3), TransferTo: new(wire.BrokerID(2))})
 	state.commit(records...)
 	if got := state.partition(); got.Leader != 2 || got.LeaderEpoch != 1 || !slices.Equal(got.Replicas, ids(2, 3)) || !slices.Equal(got.ISR, ids(2, 3)) || got.Reassigning() {
 		t.Fatalf("after the reassignment: %+v; want broker 2 to lead, in epoch 1, with replicas and ISR [2 3]", got)
 	}
-	if r := results[0]; r.Code != wire.ErrNewLeaderElected || r.Leader != 2 || r.LeaderEpoch != 1 || r.PartitionEpoch != 1 {
-		t.Fatalf("result for the old leader: %+v; want NEW_LEADER_ELECTED, leader 2 and both epochs 1", r)
+	if r := results[0]; r.Code != wire.ErrNewLeaderElected || r.Leader != 2 || r.LeaderEpoch != 1 || r.PartitionEpoch != 2 {
+		t.Fatalf("result for the old leader: %+v; want NEW_LEADER_ELECTED, and leader 2 in epoch 1 and partition epoch 2", r)
 	}
 }

@@ -26,9 +26,6 @@ func sparing(m *metadata.Image, id wire.BrokerID) string { return m.Config(broke
 // noteSparedBrokers plans the notes about the brokers from which accepted reassignments take the last replica or
 // the last preferred leadership. A reassignment that gives one back ends the note.
 func noteSparedBrokers(m *metadata.Image, list []Reassignment, refusals []*Refusal) (records []metadata.Record) {
-	if m.Level() < metadata.LevelOfBrokerNotes {
-		return nil
-	}
 	type effect struct{ losesReplica, losesLead, getsReplica, getsLead, holds, leads bool }
 	effects, wanted := map[wire.BrokerID]*effect{}, map[*metadata.PartitionInfo][]wire.BrokerID{}
 	of := func(id wire.BrokerID) *effect {

@@ -88,10 +88,9 @@ func IsLeftAlone(m *metadata.Image, t *metadata.Topic) bool {
 	return m.Config(topicNotes(t.ID)) != nil
 }
 
-// NoteManual plans the note that replicas of a topic are assigned by hand, unless it exists already or
-// the cluster's level is too low for it.
+// NoteManual plans the note that replicas of a topic are assigned by hand, unless it exists already.
 func NoteManual(m *metadata.Image, id wire.TopicID) []metadata.Record {
-	if m.Level() < metadata.LevelOfBalancer || m.Config(topicNotes(id)) != nil {
+	if m.Config(topicNotes(id)) != nil {
 		return nil
 	}
 	return []metadata.Record{&metadata.ConfigRecord{Resource: topicNotes(id), Name: manualKey, Value: new("true")}}

@@ -79,7 +79,7 @@ type Balancer struct {
 
 // Observe looks at the metadata, and reports whether the driver shall ask the brokers for their loads.
 func (b *Balancer) Observe(now time.Time, m *metadata.Image, s BalancerSettings) (isSurveyDue bool) {
-	if !s.IsEnabled || m.Level() < metadata.LevelOfBalancer {
+	if !s.IsEnabled {
 		*b = Balancer{}
 		return false
 	}
@@ -354,8 +354,6 @@ func (b *Balancer) Status(m *metadata.Image, s BalancerSettings) BalancerStatus 
 	switch {
 	case !s.IsEnabled:
 		out.State, out.Reason = BalancerOff, "cluster.balance.enable is false"
-	case m.Level() < metadata.LevelOfBalancer:
-		out.State, out.Reason = BalancerOff, "the upgrade is not finalized"
 	case b.obstacle != "" || b.silent != "":
 		out.Reason = cmp.Or(b.obstacle, b.silent)
 	case b.isStalled && m.TopicByID(b.running[0].Topic) != nil:

@@ -28,7 +28,6 @@ func newBalanced(t *testing.T) *balanced {
 		replicas := ids(1+i%3, 1+(i+1)%3, 1+(i+2)%3)
 		more = append(more, &metadata.PartitionRecord{Topic: testTopicID, Partition: wire.Partition(i), Replicas: replicas, ISR: replicas, Leader: replicas[0]})
 	}
-	more = append(more, &metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfBalancer})
 	return &balanced{
 		testState: newStateWithTopic(t, 4, more[0].(*metadata.PartitionRecord), more[1:]...), t: t, now: time.Unix(1e9, 0), disks: map[wire.BrokerID]DiskInPlan{},
 		settings: BalancerSettings{IsEnabled: true, Delay: time.Minute, BalanceLimits: BalanceLimits{10, 85}, ElectsLeaders: true},
@@ -47,7 +46,7 @@ func (b *balanced) run(d time.Duration, complete bool) int {
 		}
 		records, begun := b.Advance(b.now, b.image(), b.settings)
 		if b.begun = append(b.begun, begun...); len(records) > 0 {
-			b.commit(records...)
+			b.commitAndTransfer(records...)
 		}
 	}
 	b.Observe(b.now, b.image(), b.settings)
@@ -80,7 +79,7 @@ func (b *balanced) setISR(i wire.Partition, isr []wire.BrokerID) {
 	t := b.image().Topic("t")
 	want := unchanged(&t.Partitions[i])
 	want.isr, want.requestedByLeader = isr, true
-	b.commit(newElectionRules(b.image()).planChange(t, i, want))
+	b.commitAndTransfer(newElectionRules(b.image()).planChange(t, i, want))
 }
 
 func (b *balanced) reassign(isPlanned bool, list ...Reassignment) {
@@ -88,7 +87,7 @@ func (b *balanced) reassign(isPlanned bool, list ...Reassignment) {
 	if slices.ContainsFunc(refusals, func(r *Refusal) bool { return r != nil }) {
 		b.t.Fatal(refusals)
 	}
-	b.commit(append(records, NoteReassignments(b.image(), list, refusals, isPlanned)...)...)
+	b.commitAndTransfer(append(records, NoteReassignments(b.image(), list, refusals, isPlanned)...)...)
 }
 
 func (b *balanced) wantStatus(state BalancerState, reason string) {
@@ -136,11 +135,10 @@ func TestTheBalancerFillsANewBrokerAfterTheDelayAndThenRests(t *testing.T) {
 
 func TestTheBalancerStandsStill(t *testing.T) {
 	for reason, cause := range map[string]func(*balanced){
-		"broker 2 is down":             func(b *balanced) { b.fence(2) },
-		"a replica of t:23 is behind":  func(b *balanced) { b.setISR(23, ids(3, 1)) },
-		"another reassignment of t:0":  func(b *balanced) { b.reassign(true, Reassignment{"t", 0, ids(1, 2, 4)}) },
-		"cluster.balance.enable":       func(b *balanced) { b.settings.IsEnabled = false },
-		"the upgrade is not finalized": func(b *balanced) { b.commit(&metadata.Feature{Name: metadata.VersionFeature, Level: 2}) },
+		"broker 2 is down":            func(b *balanced) { b.fence(2) },
+		"a replica of t:23 is behind": func(b *balanced) { b.setISR(23, ids(3, 1)) },
+		"another reassignment of t:0": func(b *balanced) { b.reassign(true, Reassignment{"t", 0, ids(1, 2, 4)}) },
+		"cluster.balance.enable":      func(b *balanced) { b.settings.IsEnabled = false },
 	} {
 		b := newBalanced(t)
 		cause(b)
@@ -287,10 +285,10 @@ func TestAStuckMoveDoesNotStopTheBalancer(t *testing.T) {
 	}
 }
 
-// even returns a cluster at level 4 in which the balancer has given broker 4 its share.
+// even returns a cluster in which the balancer has given broker 4 its share.
 func even(t *testing.T) *balanced {
 	b := newBalanced(t)
-	b.commit(&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfBrokerNotes}, topicSetting(BalanceSetting, "always"))
+	b.commit(topicSetting(BalanceSetting, "always"))
 	b.run(10*time.Minute, true)
 	b.wantUneven("")
 	return b
@@ -367,7 +365,6 @@ func TestTheBalancerDoesNotUndoWhatClientsDidToAWholeBroker(t *testing.T) {
 
 func TestCancellingTheFirstMovesToABrokerDoesNotEmptyIt(t *testing.T) {
 	b := newBalanced(t)
-	b.commit(&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfBrokerNotes})
 	b.run(70*time.Second, false)
 	for _, id := range b.running {
 		b.reassign(false, Reassignment{"t", id.Partition, nil})

@@ -22,9 +22,6 @@ const (
 
 // DueBucketNotes returns the brokers for which [LacksBucket] is to be set (true) or removed (false).
 func DueBucketNotes(m *metadata.Image, all AllLatencies) map[wire.BrokerID]bool {
-	if m.Level() < metadata.LevelOfBucketAccess {
-		return nil
-	}
 	live := m.Live()
 	usable, lacking := 0, 0
 	for _, b := range live {

@@ -16,7 +16,7 @@ func TestOnlyAMinorityIsDemotedForLackingTheBucket(t *testing.T) {
 		"uuL": "map[]", "ufL": "map[]", "??L": "map[]", "uuF": "map[]",
 		"uuU": "map[3:false]", "ulL": "map[3:false]", "uulL": "map[4:false]", "uffLl": "map[4:false]",
 	} {
-		s := newStateWithTopic(t, len(brokers), partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfBucketAccess))
+		s := newStateWithTopic(t, len(brokers), partitionWithISR(1, 2, 3))
 		all := AllLatencies{}
 		for i, letter := range brokers {
 			id := wire.BrokerID(i + 1)
@@ -33,9 +33,5 @@ func TestOnlyAMinorityIsDemotedForLackingTheBucket(t *testing.T) {
 		if got := fmt.Sprint(DueBucketNotes(s.image(), all)); got != want {
 			t.Errorf("%s: got %s, want %s", brokers, got, want)
 		}
-	}
-	m := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfBucketAccess-1)).image()
-	if due := DueBucketNotes(m, AllLatencies{1: {Bucket: BucketUsable}, 2: {Bucket: BucketUsable}, 3: {Bucket: BucketLacking}}); len(due) > 0 {
-		t.Errorf("before the level, got %v, want no notes", due)
 	}
 }

@@ -59,7 +59,7 @@ func ElectEligible(m, surveyed *metadata.Image, s SurveyResults) []metadata.Reco
 		}
 		want := unchanged(p)
 		want.comparedLeader, want.mayLackRecords = c.choose()
-		if len(c.known) < len(filter(p.Replicas, e.registered)) && m.Level() >= metadata.LevelOfLossEpochs {
+		if len(c.known) < len(filter(p.Replicas, e.registered)) {
 			want.leastLeaderEpoch = skipEpochs(p.LeaderEpoch)
 		}
 		return want, want.comparedLeader == wire.NoBroker || e.live(want.comparedLeader)

@@ -78,25 +78,12 @@ func TestLogsAreComparedBeforeAnEligibleReplicaLeads(t *testing.T) {
 	}
 }
 
-func TestUncleanElectionsAndTheUpgradeSetTheLossEpoch(t *testing.T) {
-	for level, want := range map[int16]wire.LeaderEpoch{4: 0, 5: 6} {
-		state := newStateWithTopic(t, 3, &metadata.PartitionRecord{Replicas: ids(1, 2, 3), Leader: wire.NoBroker, LeaderEpoch: 5}, withLevel(level)...)
-		records, _ := ElectUnclean(state.image(), nil, nil)
-		state.commit(records...)
-		if p := state.partition(); p.LossEpoch != want {
-			t.Errorf("after an unclean election at level %d: got %+v, want loss epoch %d", level, p, want)
-		}
-		state.commit(withLevel(5, adaptToLevel(state.image(), state.image().With(withLevel(5)...))...)...)
-		if p := state.partition(); p.LossEpoch != 6 || p.LeaderEpoch != 6 {
-			t.Errorf("after a finalize at level %d: got %+v, want 6 for both epochs", level, p)
-		}
-	}
-}
-
-func TestTheUpgradeGivesUpNothingOfAPartitionInSync(t *testing.T) {
-	m := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), withLevel(4)...).image()
-	if records := adaptToLevel(m, m.With(withLevel(5)...)); len(records) > 0 {
-		t.Errorf("got %s, want no change", recordsText(records))
+func TestAnUncleanElectionSetsTheLossEpoch(t *testing.T) {
+	state := newStateWithTopic(t, 3, &metadata.PartitionRecord{Replicas: ids(1, 2, 3), Leader: wire.NoBroker, LeaderEpoch: 5})
+	records, _ := ElectUnclean(state.image(), nil, nil)
+	state.commit(records...)
+	if p := state.partition(); p.LossEpoch != 6 || p.LeaderEpoch != 6 {
+		t.Errorf("got %+v, want 6 for both epochs", p)
 	}
 }
 

@@ -74,7 +74,7 @@ func NewDeadLetterTopic(m *metadata.Image, r metadata.Resource, records []metada
 // are none unless a group's settings for dead letters change.
 func NoteLetterAuthor(m *metadata.Image, r metadata.Resource, records []metadata.Record, by LetterAuthor) (notes []metadata.Record) {
 	after := letterSettingsAfter(m, r, records)
-	if after == letterSettingsAfter(m, r, nil) || m.Level() < metadata.LevelOfGroupNotes {
+	if after == letterSettingsAfter(m, r, nil) {
 		return nil
 	}
 	if after == (letterSettings{}) {

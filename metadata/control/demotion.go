@@ -25,7 +25,7 @@ func SetAside(m *metadata.Image, id wire.BrokerID, reason DemotionReason, isAsid
 	if !isAside {
 		return removeNote(m, id, string(reason))
 	}
-	if m.Level() < metadata.LevelOfAgreedTime || m.Broker(id) == nil || IsAside(m, id, reason) {
+	if m.Broker(id) == nil || IsAside(m, id, reason) {
 		return nil
 	}
 	return noteAndHandOver(m, id, string(reason), "true")

@@ -217,7 +217,7 @@ func (e *electionRules) electLeader(p *metadata.PartitionInfo, want target, minI
 		// The partition loses the records that the new leader lacks. So no other replica stays
 		// eligible.
 		c.Leader, c.ISR, c.ELR, c.LastKnownELR = want.uncleanLeader, []wire.BrokerID{want.uncleanLeader}, nil, nil
-		c.MayLoseRecords = e.m.Level() >= metadata.LevelOfLossEpochs
+		c.MayLoseRecords = true
 		c.TierWait = tierWaitAfterLoss(e.m, c.Topic)
 	}
 }

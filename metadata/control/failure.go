@@ -14,7 +14,7 @@ func NoteFailure(m *metadata.Image, id wire.BrokerID, text string) []metadata.Re
 		return removeNote(m, id, annotation.Failure.Key)
 	}
 	text = fmt.Sprintf("%.500s", text)
-	if m.Level() < metadata.LevelOfVitals || text == FailureOf(m, id) {
+	if text == FailureOf(m, id) {
 		return nil
 	}
 	return []metadata.Record{&metadata.ConfigRecord{Resource: brokerNotes(id), Name: annotation.Failure.Key, Value: &text}}

@@ -33,20 +33,10 @@ const (
 // StreamsVersion is Kafka's feature for streams groups (KIP-1071).
 const StreamsVersion = "streams.version"
 
-// followingFeatures are the features that rise to their highest level when kraftgo.version reaches
-// the level that they need.
-var followingFeatures = []struct {
-	name           string
-	highest, needs int16
-}{
-	{TransactionVersion, highestTransactionVersion, metadata.LevelOfTransactions}, {GroupVersion, 1, metadata.LevelOfConsumerGroups},
-	{ShareVersion, ShareVersionOfDeadLetters, metadata.LevelOfShareGroups}, {StreamsVersion, 1, metadata.LevelOfStreamsGroups},
-}
-
 // supportedRanges has the features that this program supports, sorted by name.
 var supportedRanges = []metadata.FeatureRange{
 	{Name: GroupVersion, Min: 0, Max: 1},
-	{Name: metadata.VersionFeature, Min: 1, Max: metadata.MaxLevel},
+	{Name: metadata.VersionFeature, Min: metadata.MinLevel, Max: metadata.MaxLevel},
 	{Name: metadataVersion, Min: 7, Max: 33},
 	{Name: ShareVersion, Min: 0, Max: ShareVersionOfDeadLetters},
 	{Name: StreamsVersion, Min: 0, Max: 1},
@@ -55,6 +45,11 @@ var supportedRanges = []metadata.FeatureRange{
 
 // SupportedFeatures returns the features that this program supports, sorted by name.
 func SupportedFeatures() []metadata.FeatureRange { return slices.Clone(supportedRanges) }
+
+// supportedRange returns the levels of a feature that this program supports. Of an unknown one, that is only 0.
+func supportedRange(name string) metadata.FeatureRange {
+	return (&metadata.RegisterBroker{Features: supportedRanges}).Supports(name)
+}
 
 // newFeatures returns the records that finalise the features of a new cluster, each at the highest
 // level that this program supports.
@@ -95,11 +90,6 @@ type FeatureUpdate struct {
 // refused, none takes effect. Only transaction.version, group.version, share.version and streams.version can be lowered.
 // If a feature is updated twice in a request, the last update counts. The parameter self is the id of the broker
 // that is the controller.
-//
-// Clients can use transactions from a certain level of kraftgo.version on
-// ([metadata.LevelOfTransactions]). When kraftgo.version rises to this level or above, the plan
-// also sets transaction.version to its highest level, unless the request itself updates
-// transaction.version. The same holds for group.version, share.version and streams.version, with their levels.
 func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpdate) ([]metadata.Record, *Refusal) {
 	last := map[string]int{}
 	for i, u := range updates {
@@ -118,49 +108,11 @@ func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpda
 			continue
 		}
 		records = append(records, featureRecord(u.Name, u.Level))
-		if u.Name == metadata.VersionFeature && u.Level >= metadata.LevelOfFoundedSettings {
-			records = append(records, moveProtection(m)...)
-		}
-		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfConsole && u.Level >= metadata.LevelOfConsole {
-			records = append(records, keepConsoleOff())
-		}
-		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfBrokerNotes && u.Level >= metadata.LevelOfBrokerNotes {
-			records = append(records, notePresumedSuccessors(m)...)
-		}
-		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfBackups && u.Level >= metadata.LevelOfBackups {
-			records = append(records, forgetCopiedTiering(m)...)
-		}
-		if u.Name == metadata.VersionFeature && m.Level() < metadata.LevelOfAdoptedDefaults && u.Level >= metadata.LevelOfAdoptedDefaults {
-			records = append(records, adoptDefaults(m)...)
-		}
-		for _, f := range followingFeatures {
-			if _, isUpdated := last[f.name]; u.Name == metadata.VersionFeature && m.Level() < f.needs && u.Level >= f.needs && !isUpdated {
-				records = append(records, featureRecord(f.name, f.highest))
-			}
-		}
 	}
-	after := m.With(records...)
-	for _, f := range followingFeatures {
-		if level := after.Features()[f.name]; f.name != TransactionVersion && level > 0 && after.Level() < f.needs {
-			return nil, refuse(wire.ErrInvalidUpdateVersion, "Invalid update version %d for feature %s: %v", level, f.name, &metadata.LevelTooLowError{Needs: f.needs, Finalized: m.Level()})
-		}
+	if m.Level() < metadata.LevelOfAdoptedDefaults && m.With(records...).Level() >= metadata.LevelOfAdoptedDefaults {
+		records = append(records, adoptDefaults(m)...)
 	}
-	return append(records, adaptToLevel(m, after)...), nil
-}
-
-// adaptToLevel plans the changes of partitions that follow from a higher level.
-func adaptToLevel(before, after *metadata.Image) []metadata.Record {
-	if before.Level() >= metadata.LevelOfSharedMinimum || after.Level() < metadata.LevelOfSharedMinimum {
-		return nil
-	}
-	return newElectionRules(after).planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
-		want := unchanged(p)
-		// Only a replica outside the ISR can still have records that an election has given up. A loss
-		// epoch for the other partitions would leave their present records without protection.
-		want.mayHaveLost = p.LeaderEpoch > 0 && len(p.ISR) < len(p.Replicas)
-		// A partition that is being moved may need fewer replicas in sync now, which ends its ELR.
-		return want, want.mayHaveLost || p.Reassigning()
-	})
+	return records, nil
 }
 
 // refusalReason returns why an update is refused, or "" if it is not.
@@ -174,12 +126,8 @@ func (u FeatureUpdate) refusalReason(m *metadata.Image, self wire.BrokerID) stri
 	if u.Level < 0 {
 		return invalid("A feature version cannot be less than 0.")
 	}
-	at := slices.IndexFunc(supportedRanges, func(f metadata.FeatureRange) bool { return f.Name == u.Name })
-	ownRange := metadata.FeatureRange{Name: u.Name}
-	if at >= 0 {
-		ownRange = supportedRanges[at]
-	}
-	if at < 0 && u.Level == 0 {
+	ownRange := supportedRange(u.Name)
+	if ownRange.Max == 0 && u.Level == 0 {
 		return invalid("Feature %s not found.", u.Name)
 	}
 	if why := unsupportedReason(ownRange, u.Level, fmt.Sprintf("Local controller %d", self)); why != "" {

@@ -32,13 +32,10 @@ func TestALevelNeedsTheSupportOfAllBrokers(t *testing.T) {
 		t.Fatalf("level 2, which broker 2 does not support: got records %s, refusal %v; want a refusal that names broker 2", recordsText(records), refusal)
 	}
 	records, refusal = UpdateFeatures(atLevel1(2, 2), self, raise)
-	if refusal != nil || len(records) != 2 || *records[0].(*metadata.Feature) != (metadata.Feature{Name: metadata.VersionFeature, Level: 2, Release: metadata.Release(2)}) {
-		t.Fatalf("level 2, which all brokers support: got records %s, refusal %v; want a record with level 2 and its release, and one for transactions", recordsText(records), refusal)
+	if refusal != nil || len(records) != 1 || *records[0].(*metadata.Feature) != (metadata.Feature{Name: metadata.VersionFeature, Level: 2, Release: metadata.Release(2)}) {
+		t.Fatalf("level 2, which all brokers support: got records %s, refusal %v; want a record with level 2 and its release", recordsText(records), refusal)
 	}
-	if f := *records[1].(*metadata.Feature); f != (metadata.Feature{Name: TransactionVersion, Level: highestTransactionVersion}) {
-		t.Errorf("level 2 also brings %+v, want the highest level of %s", f, TransactionVersion)
-	}
-	atLevel2 := imageOf(t, records...)
+	atLevel2 := imageOf(t, append(records, featureRecord(TransactionVersion, highestTransactionVersion))...)
 	for _, level := range []int16{1, 0} {
 		supportedRanges = original
 		if _, refusal := UpdateFeatures(atLevel2, self, []FeatureUpdate{{Name: TransactionVersion, Level: level, Type: SafeDowngrade}}); refusal != nil {

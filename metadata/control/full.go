@@ -10,8 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// DiskFull says that all log directories of the broker have only their reserve left. Below
-// [metadata.LevelOfFullDirectories], one such directory is enough.
+// DiskFull says that all log directories of the broker have only their reserve left.
 var DiskFull = DemotionReason(annotation.AsideForRoom.Key)
 
 // Fullness is the value of that note.
@@ -43,7 +42,7 @@ func NoteFullDisks(m *metadata.Image, all AllLatencies) (records []metadata.Reco
 		switch {
 		case b.Fenced: // no leader waits for a broker that is gone
 			records = append(records, noteFullness(m, b.Broker, FullDirectories{})...)
-		case v.Directories != nil && m.Level() >= metadata.LevelOfFullDirectories:
+		case v.Directories != nil:
 			records = append(records, noteFullness(m, b.Broker, *v.Directories)...)
 		case hasReported:
 			records = append(records, noteFullness(m, b.Broker, FullDirectories{All: v.Fullness})...)

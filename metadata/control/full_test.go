@@ -10,7 +10,7 @@ import (
 )
 
 func TestWhatFollowsFromFullDisks(t *testing.T) {
-	m := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfReserves)).image()
+	s := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3))
 	for _, step := range []struct {
 		vitals AllLatencies
 		want   string // the leader, and the full replicas of a topic and of an internal one
@@ -21,9 +21,8 @@ func TestWhatFollowsFromFullDisks(t *testing.T) {
 		{AllLatencies{2: {Fullness: Exhausted}}, "1 [1 2 3] [2]"},
 		{AllLatencies{3: {}}, "3 [1 2] [2]"},
 	} {
-		for _, r := range NoteFullDisks(m, step.vitals) {
-			m = m.With(r)
-		}
+		s.commitAndTransfer(NoteFullDisks(s.image(), step.vitals)...)
+		m := s.image()
 		topic := m.Topic("t")
 		internal := *topic
 		internal.Name = OffsetsTopic
@@ -53,22 +52,21 @@ func TestFullnessBelongsToALogDirectory(t *testing.T) {
 	report.Add(wire.TopicIDPartition{Topic: testTopicID, Partition: 1}, Full)
 	second := partitionWithISR(1, 2, 3)
 	second.Topic, second.Partition = testTopicID, 1
-	for level, want := range map[int16]string{metadata.LevelOfReserves: "2 [1] 2 [1]", metadata.LevelOfFullDirectories: "1 [] 2 [1]"} {
-		s := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), second, atLevel(level))
-		vitals := AllLatencies{1: {Fullness: Full, Directories: &report}}
-		s.commit(SkipTransfers(s.image(), 1, NoteFullDisks(s.image(), vitals))...)
-		m, topic := s.image(), s.image().Topic("t")
-		if got := fmt.Sprint(topic.Partitions[0].Leader, FullReplicas(m, topic, 0), topic.Partitions[1].Leader, FullReplicas(m, topic, 1)); got != want {
-			t.Errorf("level %d: the leaders and full replicas are %s, want %s", level, got, want)
-		}
-		if again := NoteFullDisks(m, vitals); len(again) > 0 {
-			t.Errorf("level %d: the same report gives %s, want no change", level, recordsText(again))
-		}
-		removal, _ := Unregister(m, 1)
-		for _, end := range [][]metadata.Record{NoteFullDisks(m, AllLatencies{1: {}}), removal} {
-			if left := m.With(end...).ConfigResources(metadata.ResourceBrokerNotes); len(left) > 0 {
-				t.Errorf("level %d: notes about %v stay, want none", level, left)
-			}
+	s := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), second)
+	const want = "1 [] 2 [1]"
+	vitals := AllLatencies{1: {Fullness: Full, Directories: &report}}
+	s.commit(SkipTransfers(s.image(), 1, NoteFullDisks(s.image(), vitals))...)
+	m, topic := s.image(), s.image().Topic("t")
+	if got := fmt.Sprint(topic.Partitions[0].Leader, FullReplicas(m, topic, 0), topic.Partitions[1].Leader, FullReplicas(m, topic, 1)); got != want {
+		t.Errorf("the leaders and full replicas are %s, want %s", got, want)
+	}
+	if again := NoteFullDisks(m, vitals); len(again) > 0 {
+		t.Errorf("the same report gives %s, want no change", recordsText(again))
+	}
+	removal, _ := Unregister(m, 1)
+	for _, end := range [][]metadata.Record{NoteFullDisks(m, AllLatencies{1: {}}), removal} {
+		if left := m.With(end...).ConfigResources(metadata.ResourceBrokerNotes); len(left) > 0 {
+			t.Errorf("notes about %v stay, want none", left)
 		}
 	}
 }

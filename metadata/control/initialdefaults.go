@@ -10,8 +10,7 @@ import (
 
 // A cluster is founded with defaults of its own for some broker settings. They take the place of
 // the defaults in the table of settings, and no config request changes them. They are stored with
-// [metadata.ResourceCluster]. Below [metadata.LevelOfFoundedSettings], those that protect a secure
-// cluster are among the defaults of all brokers, where release 0.2 reads them.
+// [metadata.ResourceCluster].
 
 // The settings that protect a secure cluster.
 const (
@@ -31,6 +30,7 @@ func Founded(m *metadata.Image, name string) (value string, ok bool) {
 	if name == "client.metrics.enable" {
 		return "", false
 	}
+	// A node reads its protection also before the migration has moved it from where release 0.2 kept it.
 	if value, ok = m.Config(wholeCluster)[name]; !ok && isProtection(allBrokers, name) {
 		value, ok = m.Config(allBrokers)[name]
 	}
@@ -62,32 +62,12 @@ func (s Settings) ReportedValues(m *metadata.Image, k *config.Key) []Value {
 // ConsoleSetting is the setting that turns a node's web console on.
 const ConsoleSetting = "console.enable"
 
-// keepConsoleOff plans that a cluster which has never had a console does not get one by a finalize.
-// Its operators have decided who reaches the admin listeners when these served no records.
-func keepConsoleOff() metadata.Record {
-	return &metadata.ConfigRecord{Resource: wholeCluster, Name: ConsoleSetting, Value: new("false")}
-}
-
 // Protect plans that every node enforces ACLs with these super users, unless it is started with
 // other settings. Values that the cluster has already stay.
 func Protect(m *metadata.Image, superUsers string) (records []metadata.Record) {
-	r := wholeCluster
-	if m.Level() > 0 && m.Level() < metadata.LevelOfFoundedSettings {
-		r = allBrokers
-	}
 	for i, value := range []string{"enforced", superUsers} {
 		if _, ok := Founded(m, protectionSettings[i]); !ok {
-			records = append(records, &metadata.ConfigRecord{Resource: r, Name: protectionSettings[i], Value: &value})
-		}
-	}
-	return records
-}
-
-// moveProtection plans the move of the protection from the defaults of all brokers to the cluster.
-func moveProtection(m *metadata.Image) (records []metadata.Record) {
-	for _, name := range protectionSettings {
-		if value, ok := m.Config(allBrokers)[name]; ok {
-			records = append(records, &metadata.ConfigRecord{Resource: wholeCluster, Name: name, Value: &value}, &metadata.ConfigRecord{Resource: allBrokers, Name: name})
+			records = append(records, &metadata.ConfigRecord{Resource: wholeCluster, Name: protectionSettings[i], Value: &value})
 		}
 	}
 	return records

@@ -177,7 +177,7 @@ func (s Settings) SharedBucketWindow(m *metadata.Image) int64 {
 		all = append(all, reported)
 		return true
 	})
-	if len(all) == 0 || m.Level() < metadata.LevelOfKeptSettings {
+	if len(all) == 0 {
 		return 0
 	}
 	p := config.KeptByCluster[config.BucketWindow]

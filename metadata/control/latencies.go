@@ -44,14 +44,13 @@ type Latencies struct {
 	CPUMs        int64 `json:"CPUMs"`        // in a second
 
 	// HasCaughtUp says that the broker is demoted as slow, and that each of its followers has the
-	// committed records. It is set from [metadata.LevelOfRecalls] on.
+	// committed records.
 	HasCaughtUp bool `json:"HasCaughtUp,omitempty"`
 
 	Fullness Fullness `json:"Fullness,omitempty"` // of the fullest log directory
-	// Directories refines Fullness from [metadata.LevelOfFullDirectories] on. It is nil if that is Roomy.
+	// Directories refines Fullness. It is nil if that is Roomy.
 	Directories *FullDirectories `json:"Directories,omitempty"`
 
-	// Bucket is set from [metadata.LevelOfBucketAccess] on.
 	Bucket BucketAccess `json:"Bucket,omitempty"`
 }
 

@@ -19,13 +19,13 @@ type ReplicaState struct {
 	// oldest may be missing.
 	EpochStarts []wire.EpochStart `json:"Reigns"`
 	// The replica knows that its records below Committed are committed, and it is compacted below
-	// CleanedTo. Brokers report both from [metadata.LevelOfLossEpochs] on.
+	// CleanedTo.
 	Committed wire.Offset `json:"Committed,omitempty"`
 	CleanedTo wire.Offset `json:"CleanedTo,omitempty"`
 	// IsTrimmed says that the records below Start were deleted on purpose, and not by a loss of files
-	// or a setting of one node. Brokers report it from [metadata.LevelOfComparedStarts] on.
+	// or a setting of one node.
 	IsTrimmed bool `json:"IsTrimmed,omitempty"`
-	// HasLostStart says that files with records below Start have vanished. It is reported like IsTrimmed.
+	// HasLostStart says that files with records below Start have vanished.
 	HasLostStart bool `json:"HasLostStart,omitempty"`
 }
 
@@ -178,9 +178,8 @@ func ElectLeaderless(m *metadata.Image, unclean func(topic string) bool, s Surve
 		want := unchanged(p)
 		want.uncleanLeader, _, unknown = e.mostComplete(id, e.completeEnough(id, p, c.live, s), s)
 		unknown = filter(unknown, func(other wire.BrokerID) bool { return !s[SurveyKey{id, other, e.m.Broker(other).Epoch}].Unresponsive })
-		var refusal *Refusal
-		want.leastLeaderEpoch, refusal = e.epochAboveLogs(t, i, s)
-		return want, refusal == nil && want.uncleanLeader != wire.NoBroker && (anyMayLead || requirementMet && len(unknown) == 0)
+		want.leastLeaderEpoch = e.epochAboveLogs(t, i, s)
+		return want, want.uncleanLeader != wire.NoBroker && (anyMayLead || requirementMet && len(unknown) == 0)
 	})
 }
 
@@ -301,10 +300,7 @@ func ElectUnclean(m *metadata.Image, list []wire.TopicPartition, s SurveyResults
 				break
 			}
 		}
-		var refusal *Refusal
-		if want.leastLeaderEpoch, refusal = e.epochAboveLogs(t, i, s); refusal != nil {
-			return nil, refusal
-		}
+		want.leastLeaderEpoch = e.epochAboveLogs(t, i, s)
 		return e.planChange(t, i, want), nil
 	})
 }

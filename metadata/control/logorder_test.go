@@ -21,15 +21,15 @@ func TestElectionsKeepTrimmedRecordsDeleted(t *testing.T) {
 		second  ReplicaState
 		want    wire.BrokerID
 	}{
-		"trimmed":                 {withLevel(6), trimmed(stale.from(50)), 2},
-		"trimmed to its end":      {withLevel(6), trimmed(emptied), 2},
-		"trimmed, but shorter":    {withLevel(6), trimmed(logUpTo(80, 80).from(50)), 1},
-		"the same start":          {withLevel(6), trimmed(stale), 1},
-		"lost files":              {withLevel(6), stale.from(50), 1},
-		"a wrong retention":       {withLevel(6), emptied, 1},
-		"a trimmed tier":          {withLevel(6, tiered), trimmed(stale.from(50)), 2},
-		"a lost tier":             {withLevel(6, tiered), stale.from(50), 1},
-		"a lost tier and no file": {withLevel(6, tiered), emptied, 1},
+		"trimmed":                 {nil, trimmed(stale.from(50)), 2},
+		"trimmed to its end":      {nil, trimmed(emptied), 2},
+		"trimmed, but shorter":    {nil, trimmed(logUpTo(80, 80).from(50)), 1},
+		"the same start":          {nil, trimmed(stale), 1},
+		"lost files":              {nil, stale.from(50), 1},
+		"a wrong retention":       {nil, emptied, 1},
+		"a trimmed tier":          {[]metadata.Record{tiered}, trimmed(stale.from(50)), 2},
+		"a lost tier":             {[]metadata.Record{tiered}, stale.from(50), 1},
+		"a lost tier and no file": {[]metadata.Record{tiered}, emptied, 1},
 	} {
 		for _, p := range []metadata.PartitionRecord{{ELR: ids(1, 2)}, {ELR: ids(1)}, {LastKnownELR: ids(1, 2)}, {}} {
 			p.Replicas, p.Leader, p.LeaderEpoch = ids(1, 2), wire.NoBroker, 5
@@ -52,7 +52,7 @@ func TestALogWithoutItsOldestFilesIsElectedLast(t *testing.T) {
 		lacking := logUpTo(end, 90).from(50)
 		lacking.HasLostStart = true
 		p.Replicas, p.Leader, p.LeaderEpoch = ids(1, 2), wire.NoBroker, 5
-		state := newStateWithTopic(t, 2, &p, withLevel(6)...)
+		state := newStateWithTopic(t, 2, &p)
 		survey := reports{1: lacking, 2: logUpTo(90, 90)}.results()
 		state.commit(ElectEligible(state.image(), state.image(), survey)...)
 		state.commit(ElectLeaderless(state.image(), func(string) bool { return false }, survey)...)

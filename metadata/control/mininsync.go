@@ -20,7 +20,7 @@ const unsetMinInSync = 0
 func minInSync(m *metadata.Image, setting int, replicas, adding []wire.BrokerID) int {
 	// A replica that is being added has no records at first. If it counted, a partition with one
 	// replica would refuse records during its whole move.
-	if len(adding) > 0 && m.Level() >= metadata.LevelOfSharedMinimum {
+	if len(adding) > 0 {
 		replicas = without(replicas, adding)
 	}
 	if setting == unsetMinInSync {

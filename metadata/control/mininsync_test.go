@@ -24,17 +24,16 @@ func TestLeaderAndControllerHaveOneMinimum(t *testing.T) {
 		replicas, adding []wire.BrokerID
 		want             int
 	}{
-		"one replica":                 {newlyFounded(), ids(1), nil, 1},
-		"two replicas":                {newlyFounded(), ids(1, 2), nil, 1},
-		"three replicas":              {newlyFounded(), ids(1, 2, 3), nil, 2},
-		"four replicas":               {newlyFounded(), ids(1, 2, 3, 4), nil, 2},
-		"raised from one to three":    {newlyFounded(), ids(1, 2, 3), ids(2, 3), 1},
-		"two brokers were removed":    {newlyFounded(), ids(1, 8, 9), nil, 1},
-		"set to 1":                    {newlyFounded(topicSetting(MinInSyncSetting, "1")), ids(1, 2, 3), nil, 1},
-		"set, and brokers removed":    {newlyFounded(two), ids(1, 8, 9), nil, 2},
-		"an upgraded cluster":         {withLevel(5), ids(1, 2, 3), nil, 1},
-		"a sole replica moves":        {withLevel(5, two), ids(2, 1), ids(2), 1},
-		"it moves before the upgrade": {withLevel(4, two), ids(2, 1), ids(2), 2},
+		"one replica":              {newlyFounded(), ids(1), nil, 1},
+		"two replicas":             {newlyFounded(), ids(1, 2), nil, 1},
+		"three replicas":           {newlyFounded(), ids(1, 2, 3), nil, 2},
+		"four replicas":            {newlyFounded(), ids(1, 2, 3, 4), nil, 2},
+		"raised from one to three": {newlyFounded(), ids(1, 2, 3), ids(2, 3), 1},
+		"two brokers were removed": {newlyFounded(), ids(1, 8, 9), nil, 1},
+		"set to 1":                 {newlyFounded(topicSetting(MinInSyncSetting, "1")), ids(1, 2, 3), nil, 1},
+		"set, and brokers removed": {newlyFounded(two), ids(1, 8, 9), nil, 2},
+		"an upgraded cluster":      {withLevel(metadata.MinLevel), ids(1, 2, 3), nil, 1},
+		"a sole replica moves":     {withLevel(metadata.MinLevel, two), ids(2, 1), ids(2), 1},
 	} {
 		state := newStateWithTopic(t, 4, &metadata.PartitionRecord{Replicas: c.replicas, Adding: c.adding, ISR: ids(1), Leader: 1}, c.cluster...)
 		ofLeader := Settings{Broker: 1}.MinInSync(state.image(), "t", new(state.partition()))
@@ -64,8 +63,8 @@ func TestEligibilityEndsWhenTheMinimumFallsByItself(t *testing.T) {
 	}
 	moving := &metadata.PartitionRecord{Replicas: ids(1, 2, 3), Adding: ids(2, 3), ISR: ids(1), ELR: ids(2), Leader: 1}
 	state = newStateWithTopic(t, 3, moving, withLevel(4, topicSetting(MinInSyncSetting, "2"))...)
-	state.commit(withLevel(5, adaptToLevel(state.image(), state.image().With(withLevel(5)...))...)...)
+	state.commit(Migrate(state.image())...)
 	if p := state.partition(); len(p.ELR) > 0 {
-		t.Errorf("after a finalize during a move: got %+v, want no ELR", p)
+		t.Errorf("after a migration during a move: got %+v, want no ELR", p)
 	}
 }

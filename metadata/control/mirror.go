@@ -64,9 +64,8 @@ const lostEpochsPerRange = 1 << 16
 // epoch is high enough.
 //
 // A recovery of the quorum may have lost changes by which mirrors moved the epoch to other ranges.
-// Only the logs know how far it went, and they refuse records with a lower epoch. If the recovery
-// has lost the level of mirrors too, no record can raise the epoch, and the election is refused.
-func (e *electionRules) epochAboveLogs(t *metadata.Topic, i wire.Partition, s SurveyResults) (wire.LeaderEpoch, *Refusal) {
+// Only the logs know how far it went, and they refuse records with a lower epoch.
+func (e *electionRules) epochAboveLogs(t *metadata.Topic, i wire.Partition, s SurveyResults) wire.LeaderEpoch {
 	p := &t.Partitions[i]
 	highest := p.LeaderEpoch
 	for _, id := range filter(p.Replicas, e.live) {
@@ -77,11 +76,8 @@ func (e *electionRules) epochAboveLogs(t *metadata.Topic, i wire.Partition, s Su
 		}
 	}
 	next := highest.NextRange(MirrorOf(e.m, t.Name) != "")
-	switch {
-	case highest == p.LeaderEpoch || next < 0 || e.m.HistoryID() == metadata.HistoryID{}:
-		return 0, nil
-	case e.m.Level() < metadata.LevelOfMirrors:
-		return 0, refuse(wire.ErrEligibleLeadersNotAvailable, "A mirror has written to the log at level %d, which the recovery of the quorum has lost. Run 'kraftgo cluster upgrade finalize'.", metadata.LevelOfMirrors)
+	if highest == p.LeaderEpoch || next < 0 || e.m.HistoryID() == (metadata.HistoryID{}) {
+		return 0
 	}
-	return next + lostEpochsPerRange, nil
+	return next + lostEpochsPerRange
 }

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -24,7 +23,7 @@ func TestLeaderAfterARecoveryIsAboveTheEpochsOfAllLogs(t *testing.T) {
 	} {
 		for _, isRequested := range []bool{false, true} {
 			partition, note := &metadata.PartitionRecord{Replicas: ids(1, 2), Leader: wire.NoBroker}, metadata.Resource{Type: metadata.ResourceMirroredTopic, Name: "t"}
-			records := []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfMirrors}}
+			var records []metadata.Record
 			if c.isMirrored {
 				partition.LeaderEpoch = copied
 				records = append(records, &metadata.ConfigRecord{Resource: note, Name: MirrorKey, Value: new("m")}, &metadata.ConfigRecord{Resource: note, Name: MirrorTopicIDKey, Value: new(testTopicID.String())})
@@ -40,21 +39,6 @@ func TestLeaderAfterARecoveryIsAboveTheEpochsOfAllLogs(t *testing.T) {
 			if p := state.partition(); p.Leader == wire.NoBroker || p.LeaderEpoch <= c.lost || p.LeaderEpoch.IsMirrored() != c.isMirrored {
 				t.Errorf("%s is lost (requested: %t): the partition is %+v; want a leader in an epoch above %d (mirrored: %t)", name, isRequested, p, c.lost, c.isMirrored)
 			}
-		}
-	}
-}
-
-func TestElectionWaitsForALostLevelOnlyIfALogNeedsIt(t *testing.T) {
-	for epoch, waits := range map[wire.LeaderEpoch]bool{7: false, wire.LeaderEpoch(0).NextRange(true): true} {
-		state := newStateWithTopic(t, 1, &metadata.PartitionRecord{Replicas: ids(1), Leader: wire.NoBroker}, &metadata.Feature{Name: metadata.VersionFeature, Level: 2})
-		survey := state.recoverWith(ReplicaState{LastEpoch: epoch})
-		records := ElectLeaderless(state.image(), func(string) bool { return false }, survey)
-		if waits != (len(records) == 0) || !waits && metadata.LevelOf(records[0]) > 2 {
-			t.Errorf("epoch %d: the election has the records %s; want none (%t), or one of level 2", epoch, recordsText(records), waits)
-		}
-		_, results := ElectUnclean(state.image(), nil, survey)
-		if r := results[0].Refusal; waits != (r != nil && strings.Contains(r.Message, "upgrade finalize")) {
-			t.Errorf("epoch %d: the refusal is %v; want one that names the finalize: %t", epoch, r, waits)
 		}
 	}
 }

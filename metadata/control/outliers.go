@@ -109,10 +109,10 @@ func (t *OutlierDetector) Judge(now time.Time, m *metadata.Image, all AllLatenci
 			r.Returns = append(r.Returns, id)
 			continue
 		}
-		if passes && p.reason == FarSlower && p.keptUp >= p.note.RejoinWait(m) {
+		if passes && p.reason == FarSlower && p.keptUp >= p.note.RejoinWait() {
 			r.Rejoins = append(r.Rejoins, id)
 		}
-		if m.Level() >= metadata.LevelOfProbations && p.isNoteOutdated() {
+		if p.isNoteOutdated() {
 			r.KeptUp[id] = p.keptUp
 		}
 		// A broker that relapses during its probation takes its place in the count again below.

@@ -75,10 +75,8 @@ type ward struct {
 	now    time.Time
 }
 
-func newWard(t *testing.T) *ward { return newWardAt(t, metadata.LevelOfVitals) }
-
-func newWardAt(t *testing.T, level int16) *ward {
-	return &ward{testState: newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(level)), now: time.Unix(1, 0)}
+func newWard(t *testing.T) *ward {
+	return &ward{testState: newStateWithTopic(t, 3, partitionWithISR(1, 2, 3)), now: time.Unix(1, 0)}
 }
 
 func (w *ward) wantConditions(want condition.Set) {
@@ -138,8 +136,13 @@ func TestEachRelapseDoublesTheProbation(t *testing.T) {
 	for _, probation := range []int{20, 40, 80} {
 		w.triage = OutlierDetector{} // of another controller
 		w.run(100, withSlowDisk(1), 1)
-		w.run(probation, allSound, 1)
+		w.run(20, allSound, 1)
+		if probation > 20 {
+			w.run(probation-20, allSound)
+			w.wantConditions(condition.Probation)
+		}
 		w.run(2, allSound)
+		w.wantConditions(0)
 	}
 	w.run(3600, allSound)
 	w.run(1, withSlowDisk(1), 1)
@@ -160,22 +163,20 @@ func TestOnlyWhatWouldDemoteRestartsTheWait(t *testing.T) {
 		"slowness":                {withSlowDisk(1), 21},
 		"another slowness":        {vitalsWith(3, func(v []Latencies) { v[1].Process = steady(200) }), 21},
 	} {
-		for _, level := range []int16{metadata.LevelOfProbations - 1, metadata.LevelOfProbations} {
-			t.Run(fmt.Sprint(name, "/", level), func(t *testing.T) {
-				w := newWardAt(t, level)
-				w.relapse(0)
-				w.run(10, allSound, 1)
-				w.run(10, c.all, 1)
-				w.run(c.wantLeft-1, allSound, 1)
-				w.run(1, allSound)
-				w.wantConditions(0)
-			})
-		}
+		t.Run(name, func(t *testing.T) {
+			w := newWard(t)
+			w.relapse(0)
+			w.run(10, allSound, 1)
+			w.run(10, c.all, 1)
+			w.run(c.wantLeft-1, allSound, 1)
+			w.run(1, allSound)
+			w.wantConditions(0)
+		})
 	}
 }
 
 func TestABrokerRejoinsTheISRBeforeItLeads(t *testing.T) {
-	w := newWardAt(t, metadata.LevelOfProbations)
+	w := newWard(t)
 	w.relapse(3)
 	w.run(20, allSound, 1)
 	w.run(1, allSound)
@@ -186,7 +187,7 @@ func TestABrokerRejoinsTheISRBeforeItLeads(t *testing.T) {
 }
 
 func TestAFlappingFollowerDelaysProducersEverMoreRarely(t *testing.T) {
-	w := newWardAt(t, metadata.LevelOfProbations)
+	w := newWard(t)
 	w.relapse(1)
 	for _, wait := range []int{20, 40, 80} {
 		w.run(wait, allSound, 1)
@@ -198,7 +199,7 @@ func TestAFlappingFollowerDelaysProducersEverMoreRarely(t *testing.T) {
 }
 
 func TestAProbationOutlastsItsControllers(t *testing.T) {
-	w := newWardAt(t, metadata.LevelOfProbations)
+	w := newWard(t)
 	w.relapse(2)
 	runTerm := func(want ...wire.BrokerID) {
 		w.triage = OutlierDetector{}
@@ -216,7 +217,7 @@ func TestAProbationOutlastsItsControllers(t *testing.T) {
 }
 
 func TestAProbationEndsForASlowBrokerOrByTheSetting(t *testing.T) {
-	w := newWardAt(t, metadata.LevelOfProbations)
+	w := newWard(t)
 	w.relapse(2)
 	w.run(40, allSound)
 	w.wantConditions(condition.Probation)

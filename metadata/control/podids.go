@@ -14,10 +14,9 @@ import (
 const preferredIDStep = 1000
 
 // TakePreferredID gives a new directory without an id the first free one of preferred, preferred+1000
-// and so on. It plans the removal of the settings that an earlier broker with that id has left. It
-// does nothing below [metadata.LevelOfBrokerNotes], where a successor needs the higher id.
+// and so on. It plans the removal of the settings that an earlier broker with that id has left.
 func TakePreferredID(m *metadata.Image, r *metadata.RegisterBroker, preferred wire.BrokerID) (records []metadata.Record) {
-	if r.Broker >= 0 || preferred < 0 || m.BrokerByDirectory(r.Directory) != nil || m.Level() < metadata.LevelOfBrokerNotes {
+	if r.Broker >= 0 || preferred < 0 || m.BrokerByDirectory(r.Directory) != nil {
 		return nil
 	}
 	for m.Broker(preferred) != nil || isAssigned(m, preferred) || isNotedSuccessor(m, preferred) {

@@ -9,8 +9,8 @@ import (
 )
 
 // newRemovedBrokers returns brokers 1 and 2, after 3 and 4 were cordoned and removed. Broker 3 is still assigned a replica.
-func newRemovedBrokers(t *testing.T, level int16) *testState {
-	s := newStatefulSet(t, level, 4, &metadata.PartitionRecord{Replicas: []wire.BrokerID{1, 3}, ISR: []wire.BrokerID{1, 3}, Leader: 1})
+func newRemovedBrokers(t *testing.T) *testState {
+	s := newStatefulSet(t, 4, &metadata.PartitionRecord{Replicas: []wire.BrokerID{1, 3}, ISR: []wire.BrokerID{1, 3}, Leader: 1})
 	for _, id := range []wire.BrokerID{3, 4} {
 		s.commit(&metadata.ConfigRecord{Resource: ownResource(id), Name: config.CordonedLogDirs, Value: new("*")})
 		records, refusal := Unregister(s.image(), id)
@@ -23,22 +23,19 @@ func newRemovedBrokers(t *testing.T, level int16) *testState {
 }
 
 func TestWhichIDAPodGets(t *testing.T) {
-	const current, older = metadata.LevelOfBrokerNotes, metadata.LevelOfBrokerNotes - 1
 	for name, c := range map[string]struct {
-		level                  int16
 		directory              byte
 		given, preferred, want wire.BrokerID
 	}{
-		"a free id":                       {current, 9, -1, 0, 0},
-		"that of a decommissioned broker": {current, 9, -1, 4, 4},
-		"that of a registered broker":     {current, 9, -1, 2, 1002},
-		"one with replicas":               {current, 9, -1, 3, 1003},
-		"one that is noted as successor":  {current, 9, -1, 7, 1007},
-		"a given id":                      {current, 9, 8, 0, 8},
-		"a known directory":               {current, 2, -1, 0, -1},
-		"an older level":                  {older, 9, -1, 0, -1},
+		"a free id":                       {9, -1, 0, 0},
+		"that of a decommissioned broker": {9, -1, 4, 4},
+		"that of a registered broker":     {9, -1, 2, 1002},
+		"one with replicas":               {9, -1, 3, 1003},
+		"one that is noted as successor":  {9, -1, 7, 1007},
+		"a given id":                      {9, 8, 0, 8},
+		"a known directory":               {2, -1, 0, -1},
 	} {
-		s := newRemovedBrokers(t, c.level)
+		s := newRemovedBrokers(t)
 		s.commit(successorNote(2, 7))
 		r := metadata.RegisterBroker{Broker: c.given, Directory: wire.UUID{c.directory}}
 		s.commit(TakePreferredID(s.image(), &r, c.preferred)...)
@@ -49,7 +46,7 @@ func TestWhichIDAPodGets(t *testing.T) {
 }
 
 func TestOnlyADecommissionedBrokerRejoins(t *testing.T) {
-	s := newRemovedBrokers(t, metadata.LevelOfBrokerNotes)
+	s := newRemovedBrokers(t)
 	for id, want := range map[byte]bool{1: false, 3: false, 4: true, 9: false} {
 		records, got := PlanRejoin(s.image(), wire.UUID{id})
 		if got != want || len(records) > 0 != want {

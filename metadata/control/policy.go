@@ -3,7 +3,6 @@ package control
 import (
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
@@ -20,9 +19,6 @@ type Policy struct {
 
 // Policy returns the topic policy that is in force.
 func (s Settings) Policy(m *metadata.Image) Policy {
-	if m.Level() < metadata.LevelOfTopicPolicies {
-		return Policy{} // the result of a request would depend on the controller's release
-	}
 	return Policy{s, m}
 }
 
@@ -164,10 +160,6 @@ func (p Policy) CheckDeletion(topic string) *Refusal {
 
 // PolicyWarning returns the value of [config.PolicyWarning], or "". No client gets an error that shows these cases.
 func PolicyWarning(m *metadata.Image, d TopicRules, createsOnFirstUse bool) string {
-	isSet := func(name string) bool { return d.Settings.Text(m, name) != config.Lookup(config.Broker, name).Default }
-	if m.Level() < metadata.LevelOfTopicPolicies && slices.ContainsFunc(config.PolicySettings, isSet) {
-		return fmt.Sprint("it is not enforced yet: ", &metadata.LevelTooLowError{Needs: metadata.LevelOfTopicPolicies, Finalized: m.Level()})
-	}
 	stored := map[string]string{}
 	added, _ := d.Settings.withTiering(m, "", nil) // it refuses only settings of a request
 	for _, c := range added {

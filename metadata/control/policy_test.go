@@ -15,10 +15,9 @@ var withPolicy = Settings{Static: map[string]string{
 }}
 
 // newPolicyState returns a new cluster in which the topic t has the given replicas.
-func newPolicyState(t *testing.T, level int16, brokers int, replicas []wire.BrokerID) *testState {
-	records := append([]metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: level}},
-		&metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.TwoInSyncKey, Value: new("true")})
-	return newStateWithTopic(t, brokers, &metadata.PartitionRecord{Replicas: replicas, ISR: replicas, Leader: 1}, records...)
+func newPolicyState(t *testing.T, brokers int, replicas []wire.BrokerID) *testState {
+	twoInSync := &metadata.ConfigRecord{Resource: wholeCluster, Name: metadata.TwoInSyncKey, Value: new("true")}
+	return newStateWithTopic(t, brokers, &metadata.PartitionRecord{Replicas: replicas, ISR: replicas, Leader: 1}, twoInSync)
 }
 
 func policyRules(m *metadata.Image) TopicRules {
@@ -49,19 +48,17 @@ func TestThePolicyJudgesANewTopicByItsTargetAndItsDefaults(t *testing.T) {
 			"The topic policy refuses a replication factor of 1: " + config.PolicyMinReplicas + " is 3; and a partition count of 5: " + config.PolicyMaxPartitions + " is 4."},
 		{NewTopic{Name: OffsetsTopic, Partitions: 50, Replicas: 1}, ""},
 	} {
-		for level, want := range map[int16]string{5: "", 6: c.want} {
-			m := newPolicyState(t, level, 1, ids(1)).image()
-			records, results := CreateTopics(m, policyRules(m), []NewTopic{c.topic})
-			wantViolation(t, results[0].Refusal, want)
-			if (len(records) > 0) != (want == "") {
-				t.Errorf("%+v: the records are %v", c.topic, records)
-			}
+		m := newPolicyState(t, 1, ids(1)).image()
+		records, results := CreateTopics(m, policyRules(m), []NewTopic{c.topic})
+		wantViolation(t, results[0].Refusal, c.want)
+		if (len(records) > 0) != (c.want == "") {
+			t.Errorf("%+v: the records are %v", c.topic, records)
 		}
 	}
 }
 
 func TestThePolicyJudgesOnlyTheSettingsThatChange(t *testing.T) {
-	s, r := newPolicyState(t, 6, 1, ids(1)), topicResource("t")
+	s, r := newPolicyState(t, 1, ids(1)), topicResource("t")
 	s.commit(&metadata.ConfigRecord{Resource: r, Name: "retention.ms", Value: new("-1")}, &metadata.TargetReplicas{Topic: testTopicID, Count: 3})
 	for want, settings := range map[string][]Setting{
 		"":                              {{"retention.ms", new(" -1")}, {"segment.ms", new("5")}},
@@ -96,7 +93,7 @@ func TestThePolicyLetsAReassignmentRemoveReplicasOnlyForLackOfBrokers(t *testing
 		"a spare broker":       {4, ids(1, 2, 3), ids(1, 2), cordon, "factor of 2", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newPolicyState(t, 6, c.brokers, c.from)
+			s := newPolicyState(t, c.brokers, c.from)
 			if c.before != nil {
 				s.commit(c.before)
 			}
@@ -111,20 +108,19 @@ func TestThePolicyLetsAReassignmentRemoveReplicasOnlyForLackOfBrokers(t *testing
 }
 
 func TestThePolicyProtectsWholeNames(t *testing.T) {
-	policy := withPolicy.Policy(newPolicyState(t, 6, 1, ids(1)).image())
+	policy := withPolicy.Policy(newPolicyState(t, 1, ids(1)).image())
 	for topic, want := range map[string]string{"t": "has t", "t2": "", "audit-a": "has audit-.*", "ledger-a.b": "has ledger-*", "old-ledger-a": ""} {
 		wantViolation(t, policy.CheckDeletion(topic), want)
 	}
 }
 
 func TestAPolicyThatFailsSilentlyHasAWarning(t *testing.T) {
-	for level, want := range map[int16]string{5: "not enforced yet", 6: "no topic can be created automatically"} {
-		m := newPolicyState(t, level, 1, ids(1)).image()
-		if got := PolicyWarning(m, policyRules(m), true); !strings.Contains(got, want) {
-			t.Errorf("level %d: the warning is %q, want %q", level, got, want)
-		}
-		if got := PolicyWarning(m, TopicRules{Policy: Settings{}.Policy(m)}, true); got != "" {
-			t.Errorf("level %d: without a policy, the warning is %q", level, got)
-		}
+	const want = "no topic can be created automatically"
+	m := newPolicyState(t, 1, ids(1)).image()
+	if got := PolicyWarning(m, policyRules(m), true); !strings.Contains(got, want) {
+		t.Errorf("the warning is %q, want %q", got, want)
+	}
+	if got := PolicyWarning(m, TopicRules{Policy: Settings{}.Policy(m)}, true); got != "" {
+		t.Errorf("without a policy, the warning is %q", got)
 	}
 }

@@ -60,7 +60,7 @@ func NoteReach(m *metadata.Image, b *metadata.BrokerInfo, u Unreached) []metadat
 	if len(u.Callers) == 0 {
 		return removeNote(m, b.Broker, unreachedKey)
 	}
-	if m.Level() < metadata.LevelOfBrokerNotes || slices.Equal(UnreachedNote(m, b).Callers, u.Callers) {
+	if slices.Equal(UnreachedNote(m, b).Callers, u.Callers) {
 		return nil
 	}
 	text, _ := json.Marshal(u) // it has only numbers and text

@@ -3,20 +3,17 @@ package control
 import (
 	"testing"
 
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-func atLevel(level int16) metadata.Record { return featureRecord(metadata.VersionFeature, level) }
-
 // noteReach commits that the callers cannot call a broker.
 func (s *testState) noteReach(id wire.BrokerID, callers ...wire.BrokerID) {
-	s.commit(NoteReach(s.image(), s.image().Broker(id), Unreached{Callers: callers, Reason: "no answer"})...)
+	s.commitAndTransfer(NoteReach(s.image(), s.image().Broker(id), Unreached{Callers: callers, Reason: "no answer"})...)
 }
 
 func TestABrokerThatCannotBeCalledLeadsOnlyIfNoOtherCan(t *testing.T) {
-	s := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfBrokerNotes))
+	s := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3))
 	wantLeader := func(when string, want wire.BrokerID) {
 		t.Helper()
 		if got := s.partition().Leader; got != want {
@@ -39,19 +36,12 @@ func TestABrokerThatCannotBeCalledLeadsOnlyIfNoOtherCan(t *testing.T) {
 	s.fence(3)
 	wantLeader("as the last one in sync", 1)
 
-	s = newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfBrokerNotes))
+	s = newStateWithTopic(t, 3, partitionWithISR(1, 2, 3))
 	s.noteReach(1, 3)
 	s.noteReach(1)
 	records, _ := BalanceLeaders(s.image(), 0, 10)
-	s.commit(records...)
+	s.commitAndTransfer(records...)
 	wantLeader("after the note is removed", 1)
-}
-
-func TestNotesAboutBrokersWaitForTheirLevel(t *testing.T) {
-	m := newStateWithTopic(t, 3, partitionWithISR(1, 2, 3), atLevel(metadata.LevelOfBrokerNotes-1)).image()
-	if records := NoteReach(m, m.Broker(1), Unreached{Callers: ids(2)}); len(records) > 0 {
-		t.Errorf("got %s, want no records", recordsText(records))
-	}
 }
 
 // A quorum of three in which two voters cannot be called would decide nothing.

@@ -141,7 +141,7 @@ func reassign(m *metadata.Image, list []Reassignment, unclean func(topic string)
 		if q.Replicas == nil {
 			want, refusals[i] = cancelTarget(m, e, p, q, func() bool { return unclean(q.Topic) })
 		} else {
-			want, refusals[i] = reassignTarget(m, p, q), check(p, q)
+			want, refusals[i] = reassignTarget(p, q), check(p, q)
 		}
 		if refusals[i] != nil {
 			continue
@@ -167,16 +167,13 @@ func reassign(m *metadata.Image, list []Reassignment, unclean func(topic string)
 // the running reassignment adds still counts as new. A requested replica that the running
 // reassignment removes stays.
 //
-// From [metadata.LevelOfAbandonedReplicas] on, an added replica that is no longer wanted is both in Adding and in
+// An added replica that is no longer wanted is both in Adding and in
 // Removing. So the replicas that are not in Adding are always those with which the first reassignment began, and a
 // cancellation returns to them.
-func reassignTarget(m *metadata.Image, p *metadata.PartitionInfo, q Reassignment) target {
+func reassignTarget(p *metadata.PartitionInfo, q Reassignment) target {
 	want := unchanged(p)
 	want.removing = without(p.Replicas, q.Replicas)
-	want.adding = without(q.Replicas, without(p.Replicas, p.Adding))
-	if m.Level() >= metadata.LevelOfAbandonedReplicas {
-		want.adding = union(want.adding, p.Adding)
-	}
+	want.adding = union(without(q.Replicas, without(p.Replicas, p.Adding)), p.Adding)
 	want.replicas = union(q.Replicas, want.removing)
 	return want
 }
@@ -212,7 +209,7 @@ func cancelTarget(m *metadata.Image, e *electionRules, p *metadata.PartitionInfo
 	}
 	removesLeader := slices.Contains(p.Adding, p.Leader) && e.needsTransfer(p)
 	if removesLeader || len(filter(want.isr, e.live)) < e.minInSyncOf(q.Topic, want.replicas, nil) && len(intersect(had, p.Adding)) > 0 {
-		return reassignTarget(m, p, Reassignment{Replicas: want.replicas}), nil
+		return reassignTarget(p, Reassignment{Replicas: want.replicas}), nil
 	}
 	return want, nil
 }

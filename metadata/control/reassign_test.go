@@ -41,7 +41,7 @@ func TestACancellationReturnsToTheFirstReplicas(t *testing.T) {
 		"replaced":       {ids(1, 4), ids(1, 3), nil},
 		"replaced twice": {ids(4, 5), ids(3, 5), ids(2, 3, 4), nil},
 	} {
-		s := newStateWithTopic(t, 5, &metadata.PartitionRecord{Replicas: ids(1, 2), ISR: ids(1, 2), Leader: 1}, atLevel(metadata.LevelOfAbandonedReplicas))
+		s := newStateWithTopic(t, 5, &metadata.PartitionRecord{Replicas: ids(1, 2), ISR: ids(1, 2), Leader: 1})
 		for _, replicas := range steps {
 			records, refusals := Reassign(s.image(), Policy{}, []Reassignment{{Topic: "t", Replicas: replicas}}, false, nil)
 			if refusals[0] != nil {

@@ -25,13 +25,9 @@ func SchemasTopicSettings() []Setting {
 }
 
 // checkNewSchemasTopic refuses to create the topic of the schemas for a client, or too early.
-func checkNewSchemasTopic(m *metadata.Image, t NewTopic) *Refusal {
-	switch {
-	case t.Name != SchemasTopic:
-	case !t.AllowFewerReplicas:
+func checkNewSchemasTopic(t NewTopic) *Refusal {
+	if t.Name == SchemasTopic && !t.AllowFewerReplicas {
 		return refuse(wire.ErrInvalidRequest, "Creation of internal topic %s is prohibited.", t.Name)
-	case m.Level() < metadata.LevelOfSchemas:
-		return refuse(wire.ErrInvalidRequest, "%v", &metadata.LevelTooLowError{Needs: metadata.LevelOfSchemas, Finalized: m.Level()})
 	}
 	return nil
 }

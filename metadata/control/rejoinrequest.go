@@ -37,7 +37,7 @@ func BeginRecall(m *metadata.Image, b *metadata.BrokerInfo) []metadata.Record {
 	isSlow := func(other *metadata.BrokerInfo) bool {
 		return other.Broker != b.Broker && IsAside(m, other.Broker, FarSlower)
 	}
-	if m.Level() < metadata.LevelOfRecalls || isRecalling(m, b) || !slices.ContainsFunc(m.Live(), isSlow) {
+	if isRecalling(m, b) || !slices.ContainsFunc(m.Live(), isSlow) {
 		return nil
 	}
 	return []metadata.Record{&metadata.ConfigRecord{Resource: brokerNotes(b.Broker), Name: annotation.Recall.Key, Value: new(fmt.Sprint(b.Epoch))}}

@@ -10,7 +10,7 @@ import (
 // A request cannot set a value that deletes all records or shuts all clients out. A start with such
 // a value goes on working.
 func TestHarmfulValuesAreRefusedWhileBrokersRun(t *testing.T) {
-	m := metadata.NewState().Image().With(featureRecord(metadata.VersionFeature, metadata.LevelOfRunningSettings))
+	m := metadata.NewState().Image()
 	for _, c := range []struct{ name, harmful, lowest string }{
 		{"log.retention.hours", "0", "-1"},
 		{"log.retention.minutes", "0", "1"},
@@ -27,16 +27,6 @@ func TestHarmfulValuesAreRefusedWhileBrokersRun(t *testing.T) {
 		}
 		if err := config.Lookup(config.Broker, c.name).CheckFileValue(c.harmful); err != nil {
 			t.Errorf("a start with %s=%s is refused (%v), want it accepted", c.name, c.harmful, err)
-		}
-	}
-}
-
-// A follower of release 0.4 would take this value as it is, and retry without a pause.
-func TestAValueBeyondTheOwnRangeWaitsForTheFinalize(t *testing.T) {
-	for level, isRefused := range map[int16]bool{metadata.LevelOfWideRanges - 1: true, metadata.LevelOfWideRanges: false} {
-		m := metadata.NewState().Image().With(featureRecord(metadata.VersionFeature, level))
-		if _, refusal := ReplaceConfigs(m, allBrokers, []Setting{{Name: "replica.fetch.backoff.ms", Value: new("0")}}); (refusal != nil) != isRefused {
-			t.Errorf("level %d: got %v; want a refusal: %t", level, refusal, isRefused)
 		}
 	}
 }

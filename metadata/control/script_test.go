@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
 
@@ -49,7 +50,7 @@ import (
 //	balance [percent=10] [limit=2]     make preferred replicas leaders again
 //	state                              print all brokers and partitions
 //
-// In the output, epoch=1/2 is the leader epoch and the partition epoch, and known=[1] is the
+// Leaders confirm each transfer at once. In the output, epoch=1/2 is the leader epoch and the partition epoch, and known=[1] is the
 // LastKnownELR. "t wants 3 replicas" says that the target number of replicas of the topic t is now
 // 3. "t wants 0 replicas" says that the topic has no target any more. "asked for t-0: [1 2]" has
 // the brokers from which the controller requests replica states.
@@ -144,7 +145,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "internal":
 		return s.internal(d)
 	case "settle":
-		return s.commitAndPrint(SettlePartitions(m))
+		return s.commitAndPrint(append(SettlePartitions(m), new(TransferWatch).Plan(time.Time{}, m)...))
 	}
 	d.Fatalf(t, "unknown command %s", d.Cmd)
 	return ""
@@ -354,7 +355,7 @@ func (s *script) commitAndPrint(records []metadata.Record) string {
 	if len(records) == 0 {
 		return "nothing changes\n"
 	}
-	s.commit(records...)
+	s.commitAndTransfer(records...)
 	var out string
 	changed := map[wire.TopicIDPartition]bool{}
 	brokers := false

@@ -210,9 +210,6 @@ func checkResource(m *metadata.Image, r metadata.Resource) *Refusal {
 		if r.Name == "" {
 			return refuse(wire.ErrInvalidRequest, "Default group resources are not allowed.")
 		}
-		if m.Level() < metadata.LevelOfConsumerGroups {
-			return refuse(wire.ErrInvalidRequest, "Groups cannot have settings yet: %v", &metadata.LevelTooLowError{Needs: metadata.LevelOfConsumerGroups, Finalized: m.Level()})
-		}
 		if len(r.Name) > math.MaxInt16 {
 			return refuse(wire.ErrInvalidRequest, "The id of a group has at most %d bytes.", math.MaxInt16)
 		}
@@ -271,16 +268,10 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 		if err := k.Check(value); err != nil {
 			return refuse(wire.ErrInvalidConfig, "%v", err)
 		}
-		if k.Canonical(value) != k.Default && m.Level() < k.ChangeLevel {
-			return refuse(wire.ErrInvalidConfig, "%s cannot be changed yet: %v", name, &metadata.LevelTooLowError{Needs: k.ChangeLevel, Finalized: m.Level()})
-		}
 		return nil
 	}
 	if k.Dynamic == config.ReadOnly {
 		return refuse(wire.ErrInvalidRequest, "%s", config.NotDynamicMessage(name))
-	}
-	if m.Level() < k.ChangeLevel {
-		return refuse(wire.ErrInvalidRequest, "%s", config.NotDynamicYetMessage(name, &metadata.LevelTooLowError{Needs: k.ChangeLevel, Finalized: m.Level()}))
 	}
 	if k.Dynamic == config.OneBroker && r.Name == "" {
 		return refuse(wire.ErrInvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: [%s]", name)
@@ -292,9 +283,6 @@ func checkSetting(m *metadata.Image, r metadata.Resource, name, value string) *R
 	}
 	if err := k.CheckRunningValue(value); err != nil {
 		return refuse(wire.ErrInvalidRequest, "%v", err) // Kafka uses INVALID_CONFIG for topics, and this code for brokers
-	}
-	if _, ok := k.Substitute(value); ok && m.Level() < metadata.LevelOfWideRanges {
-		return refuse(wire.ErrInvalidRequest, "%s cannot be %s yet: %v", name, value, &metadata.LevelTooLowError{Needs: metadata.LevelOfWideRanges, Finalized: m.Level()})
 	}
 	if name == config.CordonedLogDirs {
 		return checkCordonedSetting(m, r.Name, value)

@@ -25,8 +25,6 @@ type SlowNote struct {
 	Epoch    wire.BrokerEpoch `json:"epoch"`
 	Relapses int              `json:"relapses"`
 
-	// These are set from [metadata.LevelOfProbations] on.
-
 	// FollowerRelapses counts the last relapses in a row that came during a probation.
 	FollowerRelapses int `json:"followerRelapses,omitempty"`
 	// KeptUpMs is how much of its wait the broker has served, for the next controller.
@@ -43,10 +41,7 @@ func (n SlowNote) Probation() time.Duration { return doubledWait(n.Relapses) }
 // RejoinWait returns for how long the broker must keep up before it rejoins the ISRs. A broker that is
 // slow only as a leader harms nobody there. One that relapses as a follower delays producers each
 // time, so only such relapses double this wait.
-func (n SlowNote) RejoinWait(m *metadata.Image) time.Duration {
-	if m.Level() < metadata.LevelOfProbations {
-		return n.Probation()
-	}
+func (n SlowNote) RejoinWait() time.Duration {
 	return doubledWait(min(n.FollowerRelapses, n.Relapses))
 }
 
@@ -73,7 +68,7 @@ func ProbationOf(m *metadata.Image, id wire.BrokerID) (n SlowNote, isOnProbation
 // SetAsideSlow plans the note for a slow broker, and the elections that follow from it.
 func SetAsideSlow(m *metadata.Image, s SlowBroker) []metadata.Record {
 	b := m.Broker(s.Broker)
-	if m.Level() < metadata.LevelOfVitals || b == nil || !b.Live() || IsAside(m, s.Broker, FarSlower) {
+	if b == nil || !b.Live() || IsAside(m, s.Broker, FarSlower) {
 		return nil
 	}
 	note := SlowNote{Slowness: s.Slowness, Epoch: b.Epoch, Relapses: returnsOf(m, s.Broker)}

@@ -47,6 +47,19 @@ func (s *testState) commit(records ...metadata.Record) {
 	}
 }
 
+// commitAndTransfer commits the records, and then lets the leaders confirm all transfers.
+func (s *testState) commitAndTransfer(records ...metadata.Record) {
+	s.t.Helper()
+	s.commit(records...)
+	for t := range s.image().Topics {
+		for i, p := range t.Partitions {
+			if p.Transfer.IsPending {
+				s.commit(s.confirmTransferOf(t.ID, wire.Partition(i), p)...)
+			}
+		}
+	}
+}
+
 // fence fences a broker that has not requested a shutdown.
 func (s *testState) fence(id wire.BrokerID) {
 	s.t.Helper()

@@ -23,12 +23,8 @@ var successorKey = annotation.Successor.Key
 
 // SuccessorOf returns the successor of a broker, or nil if it has none. The broker may not be fenced
 // yet. A cordoned broker passes nothing on, and takes nothing over.
-func SuccessorOf(m *metadata.Image, b *metadata.BrokerInfo) (s *metadata.BrokerInfo) {
-	if m.Level() < metadata.LevelOfBrokerNotes {
-		s = presumedSuccessor(m, b)
-	} else {
-		s = notedSuccessor(m, b)
-	}
+func SuccessorOf(m *metadata.Image, b *metadata.BrokerInfo) *metadata.BrokerInfo {
+	s := notedSuccessor(m, b)
 	if s == nil || Cordoned(m, b) || Cordoned(m, s) || mutant.NoSuccessors.On() {
 		return nil
 	}
@@ -45,26 +41,6 @@ func notedSuccessor(m *metadata.Image, b *metadata.BrokerInfo) *metadata.BrokerI
 		return nil // no broker takes over, and b is not removed
 	}
 	return m.Broker(id)
-}
-
-// presumedSuccessor is for levels without notes, at which the metadata does not say which broker was
-// new. It goes by the order of ids, and by the clients' addresses alone: containers that start together
-// often exchange their internal ones.
-func presumedSuccessor(m *metadata.Image, b *metadata.BrokerInfo) (last *metadata.BrokerInfo) {
-	m.Brokers(func(s *metadata.BrokerInfo) bool {
-		if s.Broker > b.Broker && s.Epoch > b.Epoch && (b.Fenced || excludeEachOther(m, s, b)) && hasClientAddress(m, &s.RegisterBroker, b) {
-			last = s
-		}
-		return true
-	})
-	return last
-}
-
-// excludeEachOther reports whether two brokers cannot both be running in a usable cluster. Addresses for
-// clients show that only if all are the same, and if there is a third broker for [hasClientAddress] to
-// compare with.
-func excludeEachOther(m *metadata.Image, a, b *metadata.BrokerInfo) bool {
-	return a.Internal == b.Internal || slices.Equal(a.Endpoints, b.Endpoints) && slices.ContainsFunc(m.Unfenced(), func(o *metadata.BrokerInfo) bool { return o.Broker != a.Broker && o.Broker != b.Broker })
 }
 
 // hasClientAddress reports whether r advertises an address of the broker b to clients. An address that
@@ -87,9 +63,6 @@ func successorNote(of, successor wire.BrokerID) metadata.Record {
 // fenced yet: see [EndSuccession]. A predecessor that returns, as when its disk is mounted again, in turn
 // succeeds the broker that stood in for it.
 func noteSuccession(m *metadata.Image, r *metadata.RegisterBroker) []metadata.Record {
-	if m.Level() < metadata.LevelOfBrokerNotes {
-		return nil
-	}
 	known := m.BrokerByDirectory(r.Directory)
 	var byClient, byInternal []*metadata.BrokerInfo
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
@@ -113,18 +86,6 @@ func noteSuccession(m *metadata.Image, r *metadata.RegisterBroker) []metadata.Re
 		// The predecessors of a predecessor pass on to the new broker too.
 		if b.Broker != r.Broker && (slices.Contains(byClient, b) || slices.Contains(byClient, notedSuccessor(m, b))) {
 			records = append(records, successorNote(b.Broker, r.Broker))
-		}
-		return true
-	})
-	return records
-}
-
-// notePresumedSuccessors plans notes for the successions that run while the level rises to
-// [metadata.LevelOfBrokerNotes].
-func notePresumedSuccessors(m *metadata.Image) (records []metadata.Record) {
-	m.Brokers(func(b *metadata.BrokerInfo) bool {
-		if s := presumedSuccessor(m, b); s != nil {
-			records = append(records, successorNote(b.Broker, s.Broker))
 		}
 		return true
 	})

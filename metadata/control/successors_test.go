@@ -27,9 +27,8 @@ func (s *testState) start(id byte, internal string, clientHosts ...string) {
 
 // newStatefulSet returns brokers 1 to n with the addresses a, b and so on, and the topic "t". Each also
 // advertises localhost.
-func newStatefulSet(t *testing.T, level int16, n byte, p *metadata.PartitionRecord) *testState {
+func newStatefulSet(t *testing.T, n byte, p *metadata.PartitionRecord) *testState {
 	s := &testState{t: t, state: metadata.NewState()}
-	s.commit(atLevel(level))
 	for i := range n {
 		s.start(i+1, string('A'+i), string('a'+i), "localhost")
 		for id := range wire.BrokerID(i + 1) { // their heartbeats
@@ -57,34 +56,24 @@ func (s *testState) successorOf(id wire.BrokerID) wire.BrokerID {
 }
 
 func TestWhichBrokerIsASuccessor(t *testing.T) {
-	const none, noted, older = wire.NoBroker, metadata.LevelOfBrokerNotes, metadata.LevelOfBrokerNotes - 1
+	const none = wire.NoBroker
 	for name, c := range map[string]struct {
-		level    int16
 		start    func(*testState)
 		of2, of3 wire.BrokerID
 	}{
-		"the same addresses":                  {noted, func(s *testState) { s.start(9, "C", "c") }, none, 9},
-		"only the internal one":               {noted, func(s *testState) { s.start(9, "C", "z") }, none, 9},
-		"the one for clients counts first":    {noted, func(s *testState) { s.start(9, "B", "c") }, none, 9},
-		"an address that all have":            {noted, func(s *testState) { s.start(9, "Z", "z", "localhost") }, none, none},
-		"an old broker gets another's":        {noted, func(s *testState) { s.start(2, "C", "c") }, none, none},
-		"the successor is wiped too":          {noted, func(s *testState) { s.start(8, "C", "y"); s.fence(8); s.start(9, "Z", "y") }, none, 9},
-		"the predecessor returns elsewhere":   {noted, func(s *testState) { s.start(9, "C", "c"); s.start(3, "Z", "z") }, none, none},
-		"without notes":                       {older, func(s *testState) { s.start(9, "Z", "c") }, none, 9},
-		"without notes, the internal address": {older, func(s *testState) { s.start(9, "C", "z") }, none, none},
-		"a finalize in between": {older, func(s *testState) {
-			s.start(9, "Z", "c")
-			records, refusal := UpdateFeatures(s.image(), 1, []FeatureUpdate{{Name: metadata.VersionFeature, Level: noted, Type: 1}})
-			if s.commit(records...); refusal != nil {
-				t.Fatal(refusal)
-			}
-		}, none, 9},
-		"a cordoned predecessor": {noted, func(s *testState) {
+		"the same addresses":                {func(s *testState) { s.start(9, "C", "c") }, none, 9},
+		"only the internal one":             {func(s *testState) { s.start(9, "C", "z") }, none, 9},
+		"the one for clients counts first":  {func(s *testState) { s.start(9, "B", "c") }, none, 9},
+		"an address that all have":          {func(s *testState) { s.start(9, "Z", "z", "localhost") }, none, none},
+		"an old broker gets another's":      {func(s *testState) { s.start(2, "C", "c") }, none, none},
+		"the successor is wiped too":        {func(s *testState) { s.start(8, "C", "y"); s.fence(8); s.start(9, "Z", "y") }, none, 9},
+		"the predecessor returns elsewhere": {func(s *testState) { s.start(9, "C", "c"); s.start(3, "Z", "z") }, none, none},
+		"a cordoned predecessor": {func(s *testState) {
 			s.commit(&metadata.ConfigRecord{Resource: ownResource(3), Name: "cordoned.log.dirs", Value: new("*")})
 			s.start(9, "C", "c")
 		}, none, none},
 	} {
-		s := newStatefulSet(t, c.level, 3, partitionWithISR(1, 2, 3))
+		s := newStatefulSet(t, 3, partitionWithISR(1, 2, 3))
 		s.fence(2)
 		s.fence(3)
 		if c.start(s); s.successorOf(2) != c.of2 || s.successorOf(3) != c.of3 {
@@ -94,7 +83,7 @@ func TestWhichBrokerIsASuccessor(t *testing.T) {
 }
 
 func TestASuccessorTakesOverAndThePredecessorMayReturn(t *testing.T) {
-	s := newStatefulSet(t, metadata.LevelOfBrokerNotes, 4, partitionWithISR(1, 2, 3))
+	s := newStatefulSet(t, 4, partitionWithISR(1, 2, 3))
 	before, after := []wire.UUID{{1}, {2}, {3}}, []wire.UUID{{1}, {2}, {9}}
 	wantPending := func(voters []wire.UUID, text string) {
 		t.Helper()
@@ -127,7 +116,7 @@ func TestASuccessorTakesOverAndThePredecessorMayReturn(t *testing.T) {
 
 // A disk was not mounted, and is again while its replicas are being copied.
 func TestAPredecessorThatReturnsKeepsItsReplicas(t *testing.T) {
-	s := newStatefulSet(t, metadata.LevelOfBrokerNotes, 4, partitionWithISR(1, 2, 3))
+	s := newStatefulSet(t, 4, partitionWithISR(1, 2, 3))
 	s.fence(3)
 	s.start(9, "C", "c")
 	s.commit(Rebuild{Limit: 9}.Plan(s.image())...)
@@ -142,7 +131,7 @@ func TestAPredecessorThatReturnsKeepsItsReplicas(t *testing.T) {
 // A tool restores an assignment that it has read during the takeover. There is no broker for the fourth
 // replica, and the successor must not wait for one.
 func TestAnAssignmentToBothDoesNotHoldTheSuccessorUp(t *testing.T) {
-	s := newStatefulSet(t, metadata.LevelOfBrokerNotes, 3, partitionWithISR(1, 2, 3))
+	s := newStatefulSet(t, 3, partitionWithISR(1, 2, 3))
 	s.fence(3)
 	s.start(9, "C", "c")
 	s.commit(Rebuild{Limit: 9}.Plan(s.image())...)
@@ -162,7 +151,7 @@ func TestThePredecessorKeepsTheLastCopy(t *testing.T) {
 		"the only replica":     {&metadata.PartitionRecord{Replicas: ids(1), ISR: ids(1), Leader: 1}, false},
 		"the only one in sync": {partitionWithISR(1), true},
 	} {
-		s := newStatefulSet(t, metadata.LevelOfBrokerNotes, 3, c.partition)
+		s := newStatefulSet(t, 3, c.partition)
 		s.fence(1)
 		if refusal := CheckReplace(s.image(), &metadata.RegisterBroker{Broker: 1, Directory: wire.UUID{7}}, false); refusal == nil || !strings.Contains(refusal.Message, "these partitions: t:0.") {
 			t.Errorf("%s: a new directory with the id gets %v, want a refusal that names t:0", name, refusal)
@@ -182,7 +171,7 @@ func TestThePredecessorKeepsTheLastCopy(t *testing.T) {
 }
 
 func TestAPartitionWithOneReplicaLeftGetsASecond(t *testing.T) {
-	s := newStatefulSet(t, metadata.LevelOfBrokerNotes, 5, partitionWithISR(1, 2, 3))
+	s := newStatefulSet(t, 5, partitionWithISR(1, 2, 3))
 	s.commit(topicSetting("min.insync.replicas", "2"))
 	s.fence(3)
 	s.fence(2)
@@ -199,7 +188,7 @@ func TestAPartitionWithOneReplicaLeftGetsASecond(t *testing.T) {
 }
 
 func TestRebuildingFillsNoDiskPastTheLimit(t *testing.T) {
-	s := newStatefulSet(t, metadata.LevelOfBrokerNotes, 5, partitionWithISR(1, 2, 3))
+	s := newStatefulSet(t, 5, partitionWithISR(1, 2, 3))
 	second := partitionWithISR(1, 2, 3)
 	second.Topic, second.Partition = testTopicID, 1
 	s.commit(second)
@@ -218,7 +207,7 @@ func TestRebuildingFillsNoDiskPastTheLimit(t *testing.T) {
 }
 
 func TestTieredFilesYieldToARebuiltReplica(t *testing.T) {
-	s := newStatefulSet(t, metadata.LevelOfBrokerNotes, 4, partitionWithISR(1, 2, 3))
+	s := newStatefulSet(t, 4, partitionWithISR(1, 2, 3))
 	for yielding, want := range map[int64]bool{0: false, 69: false, 70: true} {
 		room := NewRoom(s.image(), map[wire.BrokerID]LoadReport{
 			1: {Topics: []TopicLoad{{testTopicID, [][4]int64{{0, 100, 0, 1}}}}},
@@ -255,12 +244,10 @@ func TestASuccessorGetsTheVoteAtOnce(t *testing.T) {
 	}
 }
 
-// At a level without notes, a voter that restarts at the address of a stopped one counts as its successor.
 func TestAVoterAsSuccessorDoesNotShrinkTheQuorum(t *testing.T) {
-	s := newStatefulSet(t, metadata.LevelOfBrokerNotes-1, 3, partitionWithISR(1, 2, 3))
+	s := newStatefulSet(t, 3, partitionWithISR(1, 2, 3))
 	s.fence(1)
-	s.start(3, "A", "a")
-	s.catchUp()
+	s.commit(successorNote(1, 3))
 	view := QuorumView{Target: 3, Self: wire.UUID{2}, Successors: Takeovers(s.image())}
 	for id := byte(1); id <= 3; id++ {
 		n := QuorumNode{Broker: wire.BrokerID(id), Directory: wire.UUID{id}, Address: string('0' + id), AliveFor: 1}
@@ -280,21 +267,9 @@ func TestAVoterAsSuccessorDoesNotShrinkTheQuorum(t *testing.T) {
 // A machine has fallen silent, and its successor starts with another internal address before the session
 // has ended. One probe that passes would let a supervisor stop the next node.
 func TestASuccessorWaitsUntilItsPredecessorIsFenced(t *testing.T) {
-	for _, level := range []int16{metadata.LevelOfBrokerNotes - 1, metadata.LevelOfBrokerNotes} {
-		s := newStatefulSet(t, level, 3, partitionWithISR(1, 2, 3))
-		s.start(9, "Z", "c", "localhost")
-		if why := PendingTakeover(s.image(), 9, nil); !strings.Contains(why, "not fenced yet") {
-			t.Errorf("level %d: pending is %q, want a wait until broker 3 is fenced", level, why)
-		}
-	}
-	// Brokers that run side by side may share addresses.
-	for _, hosts := range [][][]string{{{"localhost"}, {"localhost"}}, {{"a", "proxy"}, {"b", "proxy"}, {"c"}}} {
-		s := newStatefulSet(t, metadata.LevelOfBrokerNotes-1, 0, partitionWithISR(1, 2))
-		for i, list := range hosts {
-			s.start(byte(i+1), string(rune('A'+i)), list...)
-		}
-		if why := PendingTakeover(s.image(), 2, nil); why != "" {
-			t.Errorf("with the addresses %v, pending is %q; want nothing", hosts, why)
-		}
+	s := newStatefulSet(t, 3, partitionWithISR(1, 2, 3))
+	s.start(9, "Z", "c", "localhost")
+	if why := PendingTakeover(s.image(), 9, nil); !strings.Contains(why, "not fenced yet") {
+		t.Errorf("pending is %q, want a wait until broker 3 is fenced", why)
 	}
 }

@@ -61,8 +61,6 @@ func (s Settings) checkTiering(m *metadata.Image, topic string, own map[string]s
 				config.RemoteStorageEnable, config.RemoteCopyDisable, config.RemoteDeleteOnDisable)
 		}
 		return nil
-	case !wasOn && m.Level() < metadata.LevelOfBackups:
-		return wrong("Tiered storage cannot be used yet: %v", &metadata.LevelTooLowError{Needs: metadata.LevelOfBackups, Finalized: m.Level()})
 	case !wasOn && (url == "" || url == config.NoBucket):
 		return wrong("Tiered Storage functionality is disabled in the broker. Start every node with --bucket and --bucket-key-file: see 'kraftgo manual tiering'.")
 	case InternalTopic(topic):
@@ -87,21 +85,4 @@ func (s Settings) checkTiering(m *metadata.Image, topic string, own map[string]s
 		}
 	}
 	return nil
-}
-
-// forgetCopiedTiering removes the settings for tiered storage that mirrors have copied while they had no effect.
-func forgetCopiedTiering(m *metadata.Image) (records []metadata.Record) {
-	// These are the settings that release 0.3 copied, so a new one does not belong here.
-	copied := []string{
-		config.RemoteStorageEnable, config.LocalRetentionMs, config.LocalRetentionBytes, config.RemoteCopyDisable,
-		config.RemoteDeleteOnDisable, "remote.copy.lag.ms", "remote.copy.lag.bytes",
-	}
-	for _, topic := range m.ConfigResources(metadata.ResourceMirroredTopic) {
-		for _, name := range copied {
-			if _, ok := m.Config(topicResource(topic))[name]; ok && MirrorNote(m, topic) != nil {
-				records = append(records, &metadata.ConfigRecord{Resource: topicResource(topic), Name: name})
-			}
-		}
-	}
-	return records
 }

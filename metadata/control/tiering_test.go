@@ -11,7 +11,7 @@ import (
 func TestTieringSettingsThatAMirrorHasCopiedAreForgotten(t *testing.T) {
 	for _, isMirrored := range []bool{false, true} {
 		records := []metadata.Record{
-			&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfBackups - 1},
+			&metadata.Feature{Name: metadata.VersionFeature, Level: 3},
 			&metadata.ConfigRecord{Resource: topicResource("t"), Name: config.RemoteDeleteOnDisable, Value: new("true")},
 		}
 		if isMirrored {
@@ -19,7 +19,7 @@ func TestTieringSettingsThatAMirrorHasCopiedAreForgotten(t *testing.T) {
 			records = append(records, &metadata.ConfigRecord{Resource: note, Name: MirrorKey, Value: new("m")}, &metadata.ConfigRecord{Resource: note, Name: MirrorTopicIDKey, Value: new(testTopicID.String())})
 		}
 		state := newStateWithTopic(t, 1, &metadata.PartitionRecord{Replicas: ids(1), ISR: ids(1), Leader: 1}, records...)
-		state.commit(forgetCopiedTiering(state.image())...)
+		state.commit(Migrate(state.image())...)
 		if _, stays := state.image().Config(topicResource("t"))[config.RemoteDeleteOnDisable]; stays == isMirrored {
 			t.Errorf("mirrored: %t; the setting stays: %t", isMirrored, stays)
 		}
@@ -29,25 +29,22 @@ func TestTieringSettingsThatAMirrorHasCopiedAreForgotten(t *testing.T) {
 func TestOnlyAValueEndsTheTieringThatTheClusterHasAdded(t *testing.T) {
 	const remove = ""
 	for _, c := range []struct {
-		level      int16
 		newTopics  string
 		isMarked   bool
 		request    string
 		want       string
 		wantSource Source
 	}{
-		{6, "true", true, remove, "true", SourceDefault},
-		{6, "false", true, remove, "true", SourceDefault},
-		{6, "true", false, remove, "true", SourceDefault}, // a topic from before the upgrade
-		{5, "true", false, remove, "true", SourceTopic},
-		{6, "false", false, remove, "false", SourceDefault}, // CheckTiering decides, as in Kafka
-		{6, "true", true, "true", "true", SourceTopic},
-		{6, "true", true, "false", "false", SourceTopic},
+		{"true", true, remove, "true", SourceDefault},
+		{"false", true, remove, "true", SourceDefault},
+		{"true", false, remove, "true", SourceDefault},   // a topic from before the upgrade
+		{"false", false, remove, "false", SourceDefault}, // CheckTiering decides, as in Kafka
+		{"true", true, "true", "true", SourceTopic},
+		{"true", true, "false", "false", SourceTopic},
 	} {
 		for _, isIncremental := range []bool{false, true} {
 			r := topicResource("t")
 			state := newStateWithTopic(t, 1, &metadata.PartitionRecord{Replicas: ids(1), ISR: ids(1), Leader: 1},
-				&metadata.Feature{Name: metadata.VersionFeature, Level: c.level},
 				&metadata.ConfigRecord{Resource: allBrokers, Name: config.TierNewTopics, Value: &c.newTopics},
 				&metadata.ConfigRecord{Resource: r, Name: config.RemoteStorageEnable, Value: new("true")})
 			if c.isMarked {

@@ -32,10 +32,7 @@ func (s Settings) withTiering(m *metadata.Image, topic string, settings []Settin
 	if own[config.RemoteStorageEnable] = "true"; s.checkTiering(m, topic, own) != nil {
 		return settings, nil
 	}
-	settings = append(settings, Setting{config.RemoteStorageEnable, new("true")})
-	if m.Level() >= metadata.LevelOfDefaultTiering {
-		settings = append(settings, Setting{metadata.TieredByDefaultKey, new("true")})
-	}
+	settings = append(settings, Setting{config.RemoteStorageEnable, new("true")}, Setting{metadata.TieredByDefaultKey, new("true")})
 	slices.SortFunc(settings, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
 	return settings, nil
 }
@@ -59,7 +56,7 @@ func (s Settings) KeepTiering(m *metadata.Image, r metadata.Resource, records []
 		return records
 	}
 	records = slices.Delete(records, removal, removal+1)
-	if !isMarked && m.Level() >= metadata.LevelOfDefaultTiering {
+	if !isMarked {
 		records = append(records, &metadata.ConfigRecord{Resource: r, Name: metadata.TieredByDefaultKey, Value: new("true")})
 	}
 	return records

@@ -14,7 +14,7 @@ import (
 // tierWaitAfterLoss returns the change that goes with an election which may lose records.
 func tierWaitAfterLoss(m *metadata.Image, topic wire.TopicID) metadata.TierWait {
 	t := m.TopicByID(topic)
-	if t == nil || !IsTiered(m, t.Name) || m.Level() < metadata.LevelOfKeptTiers || mutant.LeadWithoutTier.On() {
+	if t == nil || !IsTiered(m, t.Name) || mutant.LeadWithoutTier.On() {
 		return metadata.TierWaitStays
 	}
 	return metadata.TierWaitBegins

@@ -121,7 +121,7 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 	if t.Name == metadataTopic {
 		return nil, refuse(wire.ErrInvalidRequest, "Creation of internal topic %s is prohibited.", t.Name)
 	}
-	if refusal := checkNewSchemasTopic(m, t); refusal != nil {
+	if refusal := checkNewSchemasTopic(t); refusal != nil {
 		return nil, refusal
 	}
 	if why := CheckTopicName(t.Name); why != "" {

@@ -40,7 +40,7 @@ func (e *electionRules) planChange(t *metadata.Topic, i wire.Partition, want tar
 
 // needsTransfer reports whether the leader of p runs, and can take part in a transfer.
 func (e *electionRules) needsTransfer(p *metadata.PartitionInfo) bool {
-	return e.m.Level() >= metadata.LevelOfLeaderTransfers && e.unfenced(p.Leader) && !p.AwaitsTier
+	return e.unfenced(p.Leader) && !p.AwaitsTier
 }
 
 // endsWithTransfer reports whether p has a reassignment that removes its running leader.

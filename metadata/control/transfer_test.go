@@ -10,7 +10,11 @@ import (
 
 // confirmTransfer plans the confirmation of a leader that has seen the state p.
 func (s *testState) confirmTransfer(p metadata.PartitionInfo) []metadata.Record {
-	q := AlterISR{Topic: testTopicID, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.Epoch, ISR: isrMembers(p.ISR...), TransferTo: &p.Transfer.To}
+	return s.confirmTransferOf(testTopicID, 0, p)
+}
+
+func (s *testState) confirmTransferOf(topic wire.TopicID, i wire.Partition, p metadata.PartitionInfo) []metadata.Record {
+	q := AlterISR{Topic: topic, Partition: i, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.Epoch, ISR: isrMembers(p.ISR...), TransferTo: &p.Transfer.To}
 	records, _, _ := AlterPartition(s.image(), p.Leader, s.image().Broker(p.Leader).Epoch, []AlterISR{q})
 	return records
 }
@@ -47,15 +51,13 @@ func TestEveryPlannedChangeBeginsWithATransfer(t *testing.T) {
 		"cancellation": {moveTo(), ids(1, 4), 1, pending},
 	} {
 		t.Run(name, func(t *testing.T) {
-			begin := func(level int16) *testState {
+			begin := func() *testState {
 				p := &metadata.PartitionRecord{Replicas: ids(2, 1, 3, 4), ISR: ids(1, 2, 3), Adding: c.adding, Leader: 1}
-				s := newStateWithTopic(t, 4, p, withLevel(level)...)
+				s := newStateWithTopic(t, 4, p)
 				s.commit(c.plan(s.image())...)
 				return s
 			}
-			begin(metadata.LevelOfLeaderTransfers-1).wantLeader("at a lower level", 2, none)
-
-			s := begin(metadata.MaxLevel)
+			s := begin()
 			s.commit(RaiseLeaderEpoch(s.image().Topic("t"), 0, 9))
 			s.commit(c.plan(s.image())...)
 			s.wantLeader("before the confirmation", 1, pending)
@@ -66,15 +68,15 @@ func TestEveryPlannedChangeBeginsWithATransfer(t *testing.T) {
 			s.commit(s.confirmTransfer(s.partition())...)
 			s.wantLeader("after the confirmation", 2, none)
 
-			s = begin(metadata.MaxLevel)
+			s = begin()
 			s.fence(1)
 			s.wantLeader("after the leader's death", 2, none)
 
-			s = begin(metadata.MaxLevel)
+			s = begin()
 			s.commit(SkipTransfers(s.image(), 1, nil)...)
 			s.wantLeader("after the leader's failure", c.afterTimeout, none)
 
-			s = begin(metadata.MaxLevel)
+			s = begin()
 			delayed := s.partition()
 			var watch TransferWatch
 			tick := func(times ...time.Duration) {

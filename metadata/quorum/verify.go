@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // verifyFiles returns an error unless an intact snapshot and the intact entries after it have all that the
@@ -108,7 +106,7 @@ func (q *Quorum) replaceUncheckedEntries(log raft.LogStore, upTo uint64) {
 	const interval = 5 * time.Second
 	for ; !q.isClosing.Load(); q.pause(interval) {
 		// The last entry always stays, since guardedStore takes its deletion for a conflict with the leader.
-		if q.Image().Level() < metadata.LevelOfChecksums || q.raft.AppliedIndex() <= upTo {
+		if q.raft.AppliedIndex() <= upTo {
 			continue
 		}
 		_ = q.raft.Snapshot().Error() // the list shows whether it has succeeded

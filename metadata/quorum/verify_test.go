@@ -156,7 +156,6 @@ func TestALeaderSendsNoDamagedEntry(t *testing.T) {
 	})
 }
 
-// The entries of an older release stay until the upgrade is finalized. Then a snapshot replaces them.
 func TestASnapshotReplacesEntriesWithoutChecksums(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{Dir: t.TempDir()}
@@ -169,15 +168,10 @@ func TestASnapshotReplacesEntriesWithoutChecksums(t *testing.T) {
 		}), older.Close())
 
 		q := startSoleVoter(t, o, nil)
-		for _, step := range []struct {
-			level int16
-			first uint64
-		}{{metadata.LevelOfChecksums - 1, 1}, {metadata.LevelOfChecksums, 3}} {
-			propose(t, q, metadata.Command{Records: []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: step.level}}})
-			time.Sleep(time.Minute)
-			if first, _ := q.guarded.FirstIndex(); first != step.first {
-				t.Errorf("at level %d the log begins at %d, want %d", step.level, first, step.first)
-			}
+		propose(t, q, metadata.Command{Records: []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.MinLevel}}})
+		time.Sleep(time.Minute)
+		if first, _ := q.guarded.FirstIndex(); first != 3 {
+			t.Errorf("the log begins at %d, want 3", first)
 		}
 		must(t, q.Close())
 		q = startSoleVoter(t, o, nil)

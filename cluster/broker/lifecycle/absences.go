@@ -15,9 +15,8 @@ import (
 // node that starts, or installs a snapshot of the metadata, does not know the earlier times, and
 // counts from then on. Any goroutine may use an Absences; the zero value is ready.
 type Absences struct {
-	mu          sync.Mutex // no other mutex is locked while this one is
-	byBroker    map[wire.BrokerID]absence
-	leasesSince time.Time // of the first image with metadata.LevelOfLeases
+	mu       sync.Mutex // no other mutex is locked while this one is
+	byBroker map[wire.BrokerID]absence
 }
 
 type absence struct {
@@ -32,9 +31,6 @@ type absence struct {
 func (a *Absences) Follow(now time.Time, m *metadata.Image, records []metadata.Record) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.leasesSince.IsZero() && m.Level() >= metadata.LevelOfLeases {
-		a.leasesSince = now
-	}
 	if records == nil || a.byBroker == nil {
 		a.byBroker = map[wire.BrokerID]absence{}
 		m.Brokers(func(b *metadata.BrokerInfo) bool {
@@ -80,11 +76,4 @@ func (a *Absences) absentSince(now time.Time, id wire.BrokerID, epoch wire.Broke
 		return n.since
 	}
 	return now
-}
-
-// hasHadLeasesFor reports whether this node has known of [metadata.LevelOfLeases] for longer than d.
-func (a *Absences) hasHadLeasesFor(now time.Time, d time.Duration) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return !a.leasesSince.IsZero() && now.Sub(a.leasesSince) > d
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // CutsRequest asks whether the followers on a broker may cut their logs. Brokers send it to the
-// controller from [metadata.LevelOfLossEpochs] on.
+// controller.
 type CutsRequest struct {
 	Broker wire.BrokerID `json:"Broker"`
 	Cuts   []control.Cut `json:"Cuts"`

@@ -21,7 +21,7 @@
 // it from the arrival of the heartbeat. The broker counts it from the time when it sent the last
 // heartbeat that was answered. So for the broker, the session ends earlier.
 //
-// Unless an operator has set the session, brokers also have a shorter lease from level 3 on. A broker that
+// Unless an operator has set the session, brokers also have a shorter lease. A broker that
 // answers neither with heartbeats nor to probes is fenced when its lease ends (leases.go). The lease of
 // the controller's own broker is shorter still, so that it ends soon after the next election.
 //
@@ -74,6 +74,8 @@
 //     confirms with the quorum that it still is the controller before it answers heartbeats, its
 //     own included. A broker does not notice a suspension during which the monotonic clock stops.
 //     This clock may stop while a whole machine is suspended;
+//   - the metadata is of a level below [metadata.MinLevel]: the controller migrates it before it does anything
+//     else, and registers no broker until then (migration.go);
 //   - the controller refuses a registration: another attempt would not help, so the node stops and
 //     logs the reason;
 //   - a broker's metadata has another hash than the controller's at the same index: the broker
@@ -100,6 +102,6 @@
 // that their logs cannot be confused. A voter that has just started votes only for a node whose
 // metadata is as new as that of the other voters that it reaches.
 //
-// From feature level 6, the most trimmed of otherwise equal logs is elected. A log start that may
+// The most trimmed of otherwise equal logs is elected. A log start that may
 // come from lost files, a lost tier or one node's retention flags does not count as a trim.
 package lifecycle

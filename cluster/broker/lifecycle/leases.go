@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -27,9 +26,9 @@ const controllerLease = 1700 * time.Millisecond
 
 // ownLease returns for how long the controller's own broker may count itself as alive, or 0 if its
 // usual lease holds.
-func (l *Supervisor) ownLease(m *metadata.Image) time.Duration {
+func (l *Supervisor) ownLease() time.Duration {
 	heardAt, isAlone := l.opts.Quorum.LastHeard()
-	if isAlone || !l.wantsLeases(m) {
+	if isAlone || !l.opts.UsesLeases {
 		return 0
 	}
 	return max(time.Until(heardAt.Add(controllerLease)), time.Millisecond)
@@ -41,7 +40,7 @@ func (l *Supervisor) shortenLeaseOfPredecessor(term wire.Term) {
 	id, since, ok := l.opts.Quorum.Predecessor(term)
 	// Before the time since, the predecessor may have got a whole lease from an earlier controller,
 	// which may have answered heartbeats for a moment after it was replaced.
-	if !ok || m.Level() < metadata.LevelOfControllerLease || l.opts.Now().Sub(since) < shortLease+leaseInterval {
+	if !ok || l.opts.Now().Sub(since) < shortLease+leaseInterval {
 		return
 	}
 	if b := m.BrokerByDirectory(id); b != nil && l.sessions.byBroker[b.Broker] != nil {
@@ -49,13 +48,7 @@ func (l *Supervisor) shortenLeaseOfPredecessor(term wire.Term) {
 	}
 }
 
-// wantsLeases reports whether this controller asks brokers for leases.
-func (l *Supervisor) wantsLeases(m *metadata.Image) bool {
-	return l.opts.UsesLeases && m.Level() >= metadata.LevelOfLeases
-}
-
-// assumeLeases gives a lease to each broker that a new controller has not heard from. The caller must
-// know that no broker still has a longer session.
+// assumeLeases gives a lease to each broker that a new controller has not heard from.
 func (s *sessions) assumeLeases(now time.Time) {
 	for _, n := range s.byBroker {
 		if !n.aliveSince.IsZero() {

@@ -45,14 +45,12 @@ type HeartbeatRequest struct {
 	WantUnfence bool `json:"WantUnfence"`
 	// The broker shuts down as soon as its leaderships have moved to other brokers.
 	WantShutdown bool `json:"WantShutdown"`
-	// MayWait says that the shutdown still has time for [control.BeginRecall]. It is set from
-	// [metadata.LevelOfRecalls] on.
+	// MayWait says that the shutdown still has time for [control.BeginRecall].
 	MayWait bool `json:"MayWait,omitempty"`
 	// LeaseMs is set if the broker counts itself as alive only for that long after each heartbeat.
-	LeaseMs int64 `json:"LeaseMs,omitempty"`
-	// Clock is set from [metadata.LevelOfAgreedTime] on.
-	Clock *clock.Reading `json:"Clock,omitempty"`
-	// Failure is the error for which the broker shuts down. It is set from [metadata.LevelOfVitals] on.
+	LeaseMs int64          `json:"LeaseMs,omitempty"`
+	Clock   *clock.Reading `json:"Clock,omitempty"`
+	// Failure is the error for which the broker shuts down.
 	Failure string `json:"Failure,omitempty"`
 }
 
@@ -68,7 +66,7 @@ type HeartbeatResponse struct {
 	// controller's at the same index. It has the controller's hash. The broker must not serve clients.
 	Differs *StateHash `json:"Differs"`
 	// WantsLease says that the broker is to use [shortLease] from now on, unless an operator has set its
-	// session. It is set from [metadata.LevelOfLeases] on.
+	// session.
 	WantsLease bool `json:"WantsLease,omitempty"`
 	// OwnLeaseMs is set only for the controller's own broker, and replaces its lease: see [controllerLease].
 	OwnLeaseMs int64 `json:"OwnLeaseMs,omitempty"`

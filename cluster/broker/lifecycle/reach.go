@@ -31,11 +31,6 @@ type reachResult struct {
 	failures          int // how many callers have said that their call failed
 }
 
-// checksReach reports whether the cluster's level allows these calls and their notes.
-func checksReach(m *metadata.Image) bool {
-	return m.Level() >= metadata.LevelOfBrokerNotes && !mutant.ReachingIsEnough.On()
-}
-
 // voters returns the brokers that vote, and the number of all voters.
 func (l *Supervisor) voters(m *metadata.Image) (brokers []*metadata.BrokerInfo, count int) {
 	status, _ := l.opts.Quorum.Status() // no members after an error
@@ -94,7 +89,7 @@ func (l *Supervisor) reach(ctx context.Context, callers []*metadata.BrokerInfo, 
 // unfence unfences a broker, together with the note that says who cannot call it.
 func (l *Supervisor) unfence(ctx context.Context, m *metadata.Image, b *metadata.BrokerInfo) error {
 	var r reachResult
-	if checksReach(m) && b.Directory != l.opts.Self {
+	if !mutant.ReachingIsEnough.On() && b.Directory != l.opts.Self {
 		voters, _ := l.voters(m)
 		r = l.reach(ctx, l.callersOf(m, voters, b, true), b, unfenceReachTimeout)
 	}
@@ -116,10 +111,8 @@ func (l *Supervisor) unfence(ctx context.Context, m *metadata.Image, b *metadata
 // watchReach keeps the notes about brokers that cannot be called up to date, until ctx ends.
 func (l *Supervisor) watchReach(ctx context.Context) {
 	failedAt := map[incarnation]time.Time{} // when the first of the failed calls in a row ended
-	for round := 0; ; round++ {
-		if m := l.opts.Quorum.Image(); checksReach(m) {
-			failedAt = l.callBrokers(ctx, m, failedAt, round%reachRounds == 0)
-		}
+	for round := 0; !mutant.ReachingIsEnough.On(); round++ {
+		failedAt = l.callBrokers(ctx, l.opts.Quorum.Image(), failedAt, round%reachRounds == 0)
 		if !backoff.Sleep(ctx, reachPause) {
 			return
 		}

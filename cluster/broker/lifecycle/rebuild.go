@@ -73,7 +73,7 @@ func (l *Supervisor) replaceReplicas(ctx context.Context, h *rebuildState, now t
 		l.opts.Log.Info("added replicas to internal topics that had too few", "changes", n)
 	}
 	if len(r.Plan(m)) > 0 {
-		if l.opts.Load != nil && m.Level() >= metadata.LevelOfBalancer {
+		if l.opts.Load != nil {
 			r.Room = control.NewRoom(m, l.surveyLoads(ctx, m, surveyTimeout), s.Balancer.DiskPercent)
 		}
 		var records []metadata.Record

@@ -101,7 +101,7 @@ func (l *Supervisor) sounderVoters(ctx context.Context) (sound []wire.BrokerID) 
 			if b.Directory == l.opts.Self || l.opts.AwaitMetadata(ctx, b, m.Index()) != nil {
 				return
 			}
-			if m.Level() >= metadata.LevelOfVitals && l.opts.CheckDisks(ctx, b) != nil {
+			if l.opts.CheckDisks(ctx, b) != nil {
 				return
 			}
 			mu.Lock()

@@ -25,14 +25,12 @@ func (l *Supervisor) watchVitals(ctx context.Context) {
 	var last control.OutlierResult
 	for {
 		m := l.opts.Quorum.Image()
-		if m.Level() >= metadata.LevelOfVitals {
-			all := c.collect(ctx, m.Live(), last.WantsSyncs)
-			last = triage.Judge(l.opts.Now(), m, all, l.settings.In(l.opts.Settings, m).Controller.SetsSlowAside)
-			l.slowBrokers.Store(new(last.Slow))
-			l.treat(ctx, m, last)
-			l.noteFullDisks(ctx, all)
-			l.noteBucketAccess(ctx, all)
-		}
+		all := c.collect(ctx, m.Live(), last.WantsSyncs)
+		last = triage.Judge(l.opts.Now(), m, all, l.settings.In(l.opts.Settings, m).Controller.SetsSlowAside)
+		l.slowBrokers.Store(new(last.Slow))
+		l.treat(ctx, m, last)
+		l.noteFullDisks(ctx, all)
+		l.noteBucketAccess(ctx, all)
 		pause := calmVitalsPause
 		if last.IsAlert {
 			pause = alertVitalsPause

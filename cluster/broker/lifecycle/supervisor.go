@@ -45,12 +45,14 @@ type SupervisorOptions struct {
 	CheckDisks func(ctx context.Context, b *metadata.BrokerInfo) error
 	// Load gets a broker's report for the balancer. It has the effects of the metadata up to the index. If Load
 	// is nil, the balancer does not run.
-	Load     func(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) (control.LoadReport, error)
-	Absences *Absences // noted by this node since it started
-	Settings control.Settings
-	Log      *slog.Logger
-	Duties   *background.TaskStatuses // may be nil
-	Now      func() time.Time
+	Load func(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) (control.LoadReport, error)
+	// CheckMigration returns why metadata of an older release may not be migrated now, or nil.
+	CheckMigration func(context.Context, *metadata.Image) error
+	Absences       *Absences // noted by this node since it started
+	Settings       control.Settings
+	Log            *slog.Logger
+	Duties         *background.TaskStatuses // may be nil
+	Now            func() time.Time
 	// AgreedTime returns the time by which delegation tokens are removed.
 	AgreedTime func() (now time.Time, isAgreed bool)
 }
@@ -114,8 +116,7 @@ func (l *Supervisor) SetTerm(term wire.Term) {
 	l.sessions = nil
 	if term != 0 {
 		l.sessions = newSessions(l.opts.Now(), l.opts.SessionTimeout, l.opts.Quorum.Image(), l.opts.Absences)
-		// A session that a controller gave before that level has ended by now.
-		if l.wantsLeases(l.opts.Quorum.Image()) && l.opts.Absences.hasHadLeasesFor(l.opts.Now(), l.opts.SessionTimeout) {
+		if l.opts.UsesLeases {
 			l.sessions.assumeLeases(l.opts.Now())
 			l.shortenLeaseOfPredecessor(term)
 		}
@@ -149,6 +150,7 @@ func (l *Supervisor) ProbeSoon(directory wire.UUID) {
 
 func (l *Supervisor) run(ctx context.Context, ended chan struct{}) {
 	defer close(ended)
+	l.migrate(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
 	// These loops have their own goroutines. They may take seconds while a broker does not answer,
@@ -335,6 +337,9 @@ func (l *Supervisor) Register(ctx context.Context, r RegisterRequest) (RegisterR
 	if have := image.ClusterID(); r.Cluster != have {
 		return RegisterResponse{}, &control.Refusal{Code: wire.ErrInconsistentClusterID, Message: fmt.Sprintf("This is cluster %s, the node's directory is of cluster %s. Give the node a seed of its own cluster, or join with a new directory.", have, r.Cluster)}
 	}
+	if image.NeedsMigration() {
+		return RegisterResponse{}, errors.New("the controller has not migrated the cluster yet; its log says why")
+	}
 	// A broker that is alive keeps its registration. Otherwise a second process, which runs from a
 	// copy of its directory, would take the registration over.
 	if previous := image.BrokerByDirectory(r.Registration.Directory); previous != nil && !previous.Fenced && previous.Nonce != r.Registration.Nonce && previous.Directory != l.opts.Self {
@@ -500,13 +505,13 @@ func (l *Supervisor) Heartbeat(ctx context.Context, r HeartbeatRequest) (Heartbe
 		return HeartbeatResponse{}, err
 	}
 	image = l.opts.Quorum.Image()
-	response := HeartbeatResponse{Applied: image.Index(), Fenced: true, Soon: l.needsLogEnd(r.Broker, r.LogEnd, image), WantsLease: l.wantsLeases(image)}
+	response := HeartbeatResponse{Applied: image.Index(), Fenced: true, Soon: l.needsLogEnd(r.Broker, r.LogEnd, image), WantsLease: l.opts.UsesLeases}
 	response.Time = clocks.verdict()
 	if b = image.Broker(r.Broker); b != nil && b.Epoch == r.Epoch {
 		response.Fenced = b.Fenced
 		response.ShouldShutdown = b.Fenced && r.WantShutdown
 		if b.Directory == l.opts.Self {
-			response.OwnLeaseMs = l.ownLease(image).Milliseconds()
+			response.OwnLeaseMs = l.ownLease().Milliseconds()
 		}
 	}
 	return response, nil

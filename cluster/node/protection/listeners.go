@@ -268,7 +268,7 @@ func (s *Security) saslSources() sasl.Sources {
 
 // deniesUnknownGroups is asked at each login, since the finalize of an upgrade can change the answer.
 func (s *Security) deniesUnknownGroups() bool {
-	return control.Settings{Static: s.opts.Settings}.DeniesUnknownGroups(s.opts.Image())
+	return control.Settings{Static: s.opts.Settings}.Bool(s.opts.Image(), config.UnknownGroupsDeny)
 }
 
 // checkGroupsLevel returns an error if the cluster may have brokers that do not know groups. Such a

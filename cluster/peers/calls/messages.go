@@ -44,6 +44,7 @@ const (
 	callJudgeCuts
 	callVitals
 	callCheckDisks
+	callLevel // release 0.7 does not know it
 )
 
 // The codes of errors between brokers.

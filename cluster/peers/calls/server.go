@@ -68,6 +68,8 @@ type ServerOptions struct {
 	Meter           Meter
 	Fullness        func() control.Fullness
 	FullDirectories func() *control.FullDirectories
+	// Level returns the highest feature level that the cluster is known to have.
+	Level func() int16
 	// MaxVoters is this broker's cluster.voters.
 	MaxVoters int
 	// Mirror serves a call of [Client.Mirror].
@@ -146,6 +148,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return serveJSON(ctx, body, s.serveLoad)
 	case callAwaitMetadata:
 		return serveJSON(ctx, body, s.serveAwaitMetadata)
+	case callLevel:
+		return serveJSON(ctx, body, s.serveLevel)
 	case callQuorum:
 		return serveJSON(ctx, body, s.serveQuorum)
 	case callCopyRecords:

@@ -328,7 +328,7 @@ var Table = []Row{
 		Alert: Alert{"KraftgoProtectionLost", `METRIC{JOB} THRESHOLD`, "1m", "critical",
 			"{{ $labels.instance }} enforces no ACLs, although the cluster was created as a secure one",
 			"'kraftgo cluster health' says how to enforce them again."}},
-	{Name: "topic-policy", Report: responses, Section: settings, Meaning: "The [topic policy](policies.md) waits for `kraftgo cluster upgrade finalize`, or refuses the brokers' own defaults.", NoAlert: chosenSetting},
+	{Name: "topic-policy", Report: responses, Section: settings, Meaning: "The [topic policy](policies.md) refuses the brokers' own defaults.", NoAlert: chosenSetting},
 	{Name: "deny-avoidable", Report: responses, Section: settings, Meaning: "A token without its [groups](security.md#groups-of-users) bypasses their DENY rules.", NoAlert: chosenSetting},
 	// It is no problem, since a script that changes such a setting node by node must be able to wait
 	// for a healthy cluster.

@@ -112,7 +112,7 @@ func (b *Broker) hasAvoidableDeny() bool {
 	if image == nil || b.Settings.StaticText(config.GroupsClaim) == "" {
 		return false
 	}
-	return !b.Settings.DeniesUnknownGroups(image) && auth.HasGroupDeny(image)
+	return !b.Settings.Bool(image, config.UnknownGroupsDeny) && auth.HasGroupDeny(image)
 }
 
 // may reports whether the client of a request may do an operation on a resource, and logs a denial.

@@ -72,7 +72,7 @@ func brokerNotes(m *metadata.Image) string {
 			n.Successor = new(int32(s.Broker))
 		}
 		if s, isAside := control.SlowNoteOf(m, b.Broker); isAside {
-			n.Slow = &admincall.SlowNote{Cause: string(s.Cause), DelayMs: s.DelayMs, OthersMs: s.OthersMs, ProbationMs: s.RejoinWait(m).Milliseconds()}
+			n.Slow = &admincall.SlowNote{Cause: string(s.Cause), DelayMs: s.DelayMs, OthersMs: s.OthersMs, ProbationMs: s.RejoinWait().Milliseconds()}
 		}
 		if s, isOnProbation := control.ProbationOf(m, b.Broker); isOnProbation {
 			n.ProbationLeftMs = max(s.Probation().Milliseconds()-s.KeptUpMs, 1)

@@ -130,7 +130,7 @@ func parseChecks(t *testing.T, stdout []byte) (checks []checkLine) {
 
 // runCommand runs a command with the given standard input. It returns when the command has ended,
 // or with an error when the timeout has passed.
-func runCommand(t *testing.T, timeout time.Duration, input, command string, args ...string) (stdout, stderr []byte, err error) {
+func runCommand(t testing.TB, timeout time.Duration, input, command string, args ...string) (stdout, stderr []byte, err error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()

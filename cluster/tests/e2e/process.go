@@ -131,6 +131,13 @@ var readyLine = regexp.MustCompile(`^ready cluster=(\S+) broker=(\d+) client=(\S
 // start runs the node with the given subcommand of kraftgo, and returns when the node is ready.
 func (p *process) start(command string, args ...string) {
 	p.t.Helper()
+	p.launch(command, args...)
+	p.awaitReady()
+}
+
+// launch is start without the wait, for nodes that need each other to become ready.
+func (p *process) launch(command string, args ...string) {
+	p.t.Helper()
 	args = append(append([]string{command, "--data", p.dir}, args...), p.args...)
 	if p.program == "" {
 		p.program = binary(p.t)
@@ -149,6 +156,12 @@ func (p *process) start(command string, args ...string) {
 	}
 	p.child, p.exited = child, child.Exited
 	p.readyLines.Store(0)
+}
+
+// awaitReady waits for the ready line, and takes the node's id and addresses from it.
+func (p *process) awaitReady() {
+	p.t.Helper()
+	child := p.child
 	line, err := child.AwaitReady(time.Minute)
 	m := readyLine.FindStringSubmatch(strings.TrimSuffix(line, "\n"))
 	if m == nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -18,7 +17,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // protectedCluster was founded with --secure. The user tuner may alter the settings of the cluster,
@@ -171,24 +169,10 @@ func TestConfigRequestsDoNotReachTheProtection(t *testing.T) {
 		t.Parallel()
 		older := releasedBinary(t, releaseOfLevel2)
 		c := startProtectedCluster(t, older)
-		upgraded, follower := c.join(older), c.join(older)
-		c.restart(c.nodes[0], binary(t))
-		c.restart(upgraded, binary(t))
+		follower := c.join(older)
+		migrate(c.nodes...)
 		c.attack(follower)
-		c.check("with a follower of the release")
-		if out, err := c.command("cluster", "upgrade", "finalize"); err != nil || !strings.Contains(out, fmt.Sprint("hold the level back: ", follower.brokerID)) {
-			t.Fatalf("finalize with an older broker: %v: %s\nwant exit code 0, and the id of that broker", err, out)
-		}
-		var exit *exec.ExitError
-		if out, err := c.command("cluster", "upgrade", "finalize", "--all"); !errors.As(err, &exit) || exit.ExitCode() != 2 || !strings.Contains(out, fmt.Sprint("older version: ", follower.brokerID)) {
-			t.Fatalf("finalize --all with an older broker: %v: %s\nwant exit code 2, and the id of that broker", err, out)
-		}
-		c.restart(follower, binary(t))
-		if out, err := c.command("cluster", "upgrade", "finalize"); err != nil || !strings.Contains(out, fmt.Sprint(metadata.MaxLevel, " is finalized")) {
-			t.Fatalf("finalize: %v: %s", err, out)
-		}
-		c.attack(upgraded)
-		c.check("after the finalize")
+		c.check("after the migration")
 	})
 }
 
@@ -202,7 +186,7 @@ func TestALostProtectionComesBack(t *testing.T) {
 	if err := c.replace(founder, c.admin, 1, "log.retention.ms", "86400000"); err != nil {
 		t.Fatal(err)
 	}
-	c.restart(founder, binary(t))
+	migrate(founder)
 	const advice = "--set cluster.acls=enforced"
 	if out, err := c.command("cluster", "health"); err == nil || !strings.Contains(out, advice) {
 		t.Fatalf("health: %v: %s\nwant a problem with the advice %s", err, out, advice)

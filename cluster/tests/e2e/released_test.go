@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,32 +13,14 @@ import (
 	"testing"
 )
 
-// These are the commits of the released versions. Clusters can be upgraded from these versions, and
-// downgraded to them.
+// These are the commits of released versions. A cluster is upgraded from the last one node by node, and migrated from
+// the others.
 const (
-	releaseOfLevel1 = "c8718d7"
 	releaseOfLevel2 = "8dde799b"
-	releaseOfLevel3 = "e38bbaaf"
 	releaseOfLevel4 = "7bf3ce27"
-	releaseOfLevel5 = "85f1d47a"
 	releaseOfLevel6 = "b26fbecf"
-	releaseOfLevel7 = "39f53315"
+	lastRelease     = "39f53315"
 )
-
-var (
-	releases    = []string{releaseOfLevel1, releaseOfLevel2, releaseOfLevel3, releaseOfLevel4, releaseOfLevel5, releaseOfLevel6, releaseOfLevel7}
-	lastRelease = releases[len(releases)-1]
-)
-
-// forReleasesFrom runs a parallel subtest for a release, and for each later one.
-func forReleasesFrom(t *testing.T, first string, test func(t *testing.T, release string)) {
-	for _, release := range releases[slices.Index(releases, first):] {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			test(t, release)
-		})
-	}
-}
 
 // releasedBinary returns the path of a released kraftgo command. The first call on a machine
 // builds it from the Git history of this checkout.

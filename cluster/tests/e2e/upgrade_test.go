@@ -26,18 +26,14 @@ type upgradeRun struct {
 	load  *upgradeLoad
 }
 
-// A cluster of a release, with compacted topics and open transactions, is upgraded node by
+// A cluster of the last release, with compacted topics and open transactions, is upgraded node by
 // node under load, and finalized. Before that, nodes go back to the release: after a shutdown, and
 // after kill -9. Each node that went back, and in the end every node, has all that was committed,
 // and shows nothing that was aborted or deleted.
 func TestUpgradeUnderLoad(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	forReleasesFrom(t, releaseOfLevel2, testUpgradeUnderLoad)
-}
-
-func testUpgradeUnderLoad(t *testing.T, release string) {
-	older, newer := releasedBinary(t, release), binary(t)
+	older, newer := releasedBinary(t, lastRelease), binary(t)
 	u := startUpgradeRun(t, older)
 	a, b, c := u.nodes[0], u.nodes[1], u.nodes[2]
 	kept, dropped := u.beginHeld("kept"), u.beginHeld("dropped")
@@ -75,6 +71,12 @@ func testUpgradeUnderLoad(t *testing.T, release string) {
 	})
 	u.change(b, (*process).kill, newer)
 	u.awaitCleaning(b)
+	u.endHeld(kept, dropped)
+}
+
+// endHeld commits and aborts the transactions that the release has begun, and checks all records of each node.
+func (u *upgradeRun) endHeld(kept, dropped *kgo.Client) {
+	t := u.t
 	stable, err := u.admin.ListCommittedOffsets(u.ctx, "held")
 	if err != nil || stable.Error() != nil || stable["held"][0].Offset != 0 || stable["held"][1].Offset != 0 {
 		t.Errorf("the last stable offsets of held are %+v (%v), want 0 while its transactions are open", stable, err)
@@ -82,7 +84,7 @@ func testUpgradeUnderLoad(t *testing.T, release string) {
 	u.must("commit the transaction that the release has begun", kept.EndTransaction(u.ctx, kgo.TryCommit))
 	u.must("abort the transaction that the release has begun", dropped.EndTransaction(u.ctx, kgo.TryAbort))
 	for _, p := range u.nodes {
-		u.check(p, "after the finalize")
+		u.check(p, "at the end")
 		held, err := readCommitted(u.ctx, u.load.seeds, "held")
 		u.must("read held", err)
 		for i, records := range held {

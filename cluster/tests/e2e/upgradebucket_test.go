@@ -12,12 +12,17 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 )
 
-// The backup and the tier of a release go on through a rolling upgrade, a step back and the finalize. The
-// points of each stage can be restored, and those before the finalize by the release too.
+// The backup and the tier of a release go on through a migration or a rolling upgrade, a step back and the finalize. The
+// points of each stage can be restored, and those before the finalize by the last release too.
 func TestABucketIsContinuedThroughAnUpgrade(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	forReleasesFrom(t, releaseOfLevel4, testBucketThroughUpgrade)
+	for _, release := range []string{releaseOfLevel4, releaseOfLevel6, lastRelease} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			testBucketThroughUpgrade(t, release)
+		})
+	}
 }
 
 func testBucketThroughUpgrade(t *testing.T, release string) {
@@ -86,6 +91,10 @@ func testBucketThroughUpgrade(t *testing.T, release string) {
 	}
 
 	stage("released")
+	if release != lastRelease {
+		migrate(nodes...)
+		older = releasedBinary(t, lastRelease)
+	}
 	for i, p := range nodes {
 		change(p, newer)
 		stage(fmt.Sprint("upgraded", i+1))

@@ -112,14 +112,8 @@ func TestSchemasKeepTheirMeaningThroughAnUpgrade(t *testing.T) {
 		value := base64.StdEncoding.EncodeToString([]byte{0, 0, 0, 0, byte(r.stored[0].ID), 4, 0, 2 * index, 8, 70})
 		r.command(t, `{"valueBase64":"`+value+`"}`, "produce", "moves", "--input", "json")
 	}
-	for i, program := range []string{newer, older, newer} {
-		r.stop()
-		r.program = program
-		r.restart()
-		r.check(t)
-		name := fmt.Sprint("Stage", i)
-		r.store(t, name, accountSpellings(name)...)
-	}
+	migrate(r.process)
+	r.check(t)
 	r.command(t, "", "cluster", "upgrade", "finalize")
 	r.check(t)
 	err := r.client(t).Do(t.Context(), http.MethodPost, "/kraftgo/import", subjects.Import{Versions: []subjects.Version{retired}}, nil)
@@ -139,7 +133,7 @@ func TestSchemasKeepTheirMeaningThroughAnUpgrade(t *testing.T) {
 	}
 }
 
-// A record that fits both readings is decoded as it was encoded, unless its id is from before the finalize.
+// A record that fits both readings is decoded as it was encoded, unless its id is from before the migration.
 func TestOnlyNewIDsAreDecodedAsTheEncoderCounts(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -159,11 +153,8 @@ func TestOnlyNewIDsAreDecodedAsTheEncoderCounts(t *testing.T) {
 	}
 	writeCredit("old")
 	expect("old", `{"debit":70}`, "--decode")
-	r.stop()
-	r.program = binary(t)
-	r.restart()
+	migrate(r.process)
 	r.command(t, "", "cluster", "health", "--wait", "90s")
-	r.command(t, "", "cluster", "upgrade", "finalize")
 	writeCredit("new")
 	expect("old", `{"debit":70}`, "--decode")
 	expect("new", `{"credit":70}`, "--decode")
@@ -174,45 +165,4 @@ func TestOnlyNewIDsAreDecodedAsTheEncoderCounts(t *testing.T) {
 	copied.command(t, "", "schema", "import", "--from", "http://"+r.registryAddr)
 	expect("old", `{"debit":70}`, "--registry", "http://"+copied.registryAddr)
 	expect("new", `{"credit":70}`, "--registry", "http://"+copied.registryAddr)
-}
-
-func TestNewChecksOnlyCountUntilTheFinalize(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	r := &upgradedRegistry{process: &process{t: t, dir: t.TempDir(), program: releasedBinary(t, releaseOfLevel4), args: []string{"--registry", "127.0.0.1:0"}}}
-	r.startNew("init")
-	id := r.register(t, "names-value", subjects.Schema{Type: "JSON", Text: `{"type":"string","pattern":"^(?!tmp_)"}`}).ID
-	r.command(t, "", "topic", "create", "names", "--config", "schema.validation.value=full")
-	r.stop()
-	r.program = binary(t)
-	r.restart()
-	r.command(t, "", "cluster", "health", "--wait", "90s")
-
-	succeeds := func(input string, words ...string) bool {
-		_, _, err := runCommand(t, 2*time.Minute, input, r.program, append(words, "-b", r.clientAddr)...)
-		return err == nil
-	}
-	isStored := func(text string) bool {
-		value := base64.StdEncoding.EncodeToString(append([]byte{0, 0, 0, 0, byte(id)}, text...))
-		return succeeds(`{"valueBase64":"`+value+`"}`, "produce", "names", "--input", "json")
-	}
-	check := func(isFinalized bool) {
-		t.Helper()
-		if good, bad, forbidden := isStored(`"a"`), isStored("1"), isStored(`"tmp_a"`); !good || bad || forbidden == isFinalized {
-			t.Errorf("finalized: %t; stored are a good name: %t, a number: %t, a forbidden name: %t", isFinalized, good, bad, forbidden)
-		}
-		meta := subjects.Schema{Type: "JSON", Text: `{"$ref":"http://json-schema.org/draft-07/schema#"}`}
-		if _, err := r.client(t).Register(t.Context(), "meta", meta, false); (err == nil) != isFinalized {
-			t.Errorf("finalized: %t; a reference to a meta-schema gets %v", isFinalized, err)
-		}
-		if isSet := succeeds("", "config", "set", "topic", "names", "schema.validation.key=strict"); isSet != isFinalized {
-			t.Errorf("finalized: %t; strict can be set: %t", isFinalized, isSet)
-		}
-	}
-	check(false)
-	if metrics, err := getText(r.adminAddr, "/metrics"); !strings.Contains(metrics, `{outcome="counted",topic="names"} 1`) {
-		t.Errorf("the forbidden name is not counted (%v)", err)
-	}
-	r.command(t, "", "cluster", "upgrade", "finalize")
-	check(true)
 }

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 )
@@ -27,8 +28,6 @@ type mixedCluster struct {
 	// either the current or the released one.
 	differingNode *process
 	current       string // path of the kraftgo command of this checkout
-	isOfLevel1    bool   // the released version is the first one
-	isOfLevel3    bool   // the released version has share groups, and groups of KIP-848
 	round         int
 	recordCounts  map[string]int // number of records in each topic
 }
@@ -111,25 +110,6 @@ func (m *mixedCluster) read(ctx context.Context, p *process, options ...kgo.Opt)
 	return c.CommitUncommittedOffsets(ctx)
 }
 
-// configure changes settings that the first released version does not know. A controller of a later
-// version must accept them, and a controller of the first version must refuse them. After that,
-// brokers of the released version must work with metadata that has these settings.
-func (m *mixedCluster) configure(ctx context.Context, admin *kadm.Client, topic string) error {
-	wantSuccess := !m.isOfLevel1 || m.controller().program == m.current
-	ofTopic, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "local.retention.ms", Value: kadm.StringPtr("-2")}}, topic)
-	if err != nil {
-		return err
-	}
-	ofBrokers, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "num.io.threads", Value: kadm.StringPtr("8")}, {Name: "num.replica.fetchers", Value: kadm.StringPtr("2")}})
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(ofTopic[0].Err, ofBrokers[0].Err); (err == nil) != wantSuccess {
-		return fmt.Errorf("change new settings: want success %v, got error %v", wantSuccess, err)
-	}
-	return nil
-}
-
 // workOff has a new share group reject the record 0 of a topic, and accept all others. It waits for
 // the dead letter. The topic has a leader on each node, so leaders and coordinator differ in version.
 func (m *mixedCluster) workOff(ctx context.Context, admin *kadm.Client, topic string) error {
@@ -169,7 +149,7 @@ func (m *mixedCluster) workOff(ctx context.Context, admin *kadm.Client, topic st
 	return nil
 }
 
-// exercise uses the cluster through the differing node. It creates a topic, changes settings, and
+// exercise uses the cluster through the differing node. It creates a topic, and
 // writes records. Then it restarts the differing node, changes topics, and writes records again. At
 // the end it reads all records through each node.
 func (m *mixedCluster) exercise() {
@@ -196,7 +176,6 @@ func (m *mixedCluster) exercise() {
 		r, err := admin.CreateTopic(ctx, 3, 3, map[string]*string{"min.insync.replicas": kadm.StringPtr("2")}, topic)
 		return errors.Join(err, r.Err)
 	}))
-	must("change settings that the released version does not know", change(func(admin *kadm.Client) error { return m.configure(ctx, admin, topic) }))
 	must("write", m.write(ctx, topic))
 	m.differingNode.stop()
 	m.differingNode.restart()
@@ -221,10 +200,8 @@ func (m *mixedCluster) exercise() {
 	for _, p := range m.nodes {
 		must(fmt.Sprintf("read through broker %d", p.brokerID), m.read(ctx, p))
 	}
-	if m.isOfLevel3 {
-		must("read with a group of KIP-848", m.read(ctx, m.differingNode, kgo.ServerSideBalancer()))
-		must("work off a queue", change(func(admin *kadm.Client) error { return m.workOff(ctx, admin, topic) }))
-	}
+	must("read with a group of KIP-848", m.read(ctx, m.differingNode, kgo.ServerSideBalancer()))
+	must("work off a queue", change(func(admin *kadm.Client) error { return m.workOff(ctx, admin, topic) }))
 }
 
 // startMixedCluster starts three nodes of a released version, with further arguments.
@@ -247,20 +224,14 @@ func startMixedCluster(t *testing.T, older string, args ...string) *mixedCluster
 	return m
 }
 
-// A cluster of a released version is upgraded node by node, and then downgraded again. It works
+// A cluster of the last release is upgraded node by node, and then downgraded again. It works
 // in every state in between. Whenever one node has another version than the two others, the test
 // calls exercise twice: once with this node as the controller, and once with another controller.
 func TestMixedVersions(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	forReleasesFrom(t, releaseOfLevel1, testMixedVersions)
-}
-
-func testMixedVersions(t *testing.T, release string) {
-	older, newer := releasedBinary(t, release), binary(t)
+	older, newer := releasedBinary(t, lastRelease), binary(t)
 	m := startMixedCluster(t, older)
-	m.isOfLevel1 = release == releaseOfLevel1
-	m.isOfLevel3 = release != releaseOfLevel1 && release != releaseOfLevel2
 	start := time.Now()
 	// Each step gives one node another version. Afterwards, the nodes run these versions (old is
 	// the released version, new is the current one):
@@ -293,20 +264,27 @@ func testMixedVersions(t *testing.T, release string) {
 			t.Logf("%s: one node runs %s, and is the controller: %v", time.Since(start).Round(time.Millisecond), filepath.Base(m.differingNode.program), leads)
 		}
 	}
-	// All nodes run the new version, and the operator finalizes it. From then on, nodes encrypt the
-	// connections between them, also nodes that start later.
+	m.checkHeldBack(m.nodes[0], m.nodes[1])
+	// All nodes run the new version, and the operator finalizes it.
 	m.switchProgram(m.nodes[0], newer)
 	m.switchProgram(m.nodes[1], newer)
 	m.finalize()
-	// When a node begins to refuse plain connections, it creates the file "encrypted".
-	for _, p := range m.nodes {
-		wait.Until(t, fmt.Sprintf("broker %d refuses plain connections", p.brokerID), func() bool {
-			_, err := os.Stat(filepath.Join(p.dir, "encrypted"))
-			return err == nil
-		})
-	}
 	m.exercise()
 	t.Logf("%s: the new version is finalized", time.Since(start).Round(time.Millisecond))
+}
+
+// checkHeldBack checks that the command which finalizes names the nodes that run the release, and changes nothing.
+func (m *mixedCluster) checkHeldBack(a, b *process) {
+	ids := fmt.Sprintf("%d, %d", a.brokerID, b.brokerID)
+	finalize := []string{"cluster", "upgrade", "finalize", "-b", a.clientAddr}
+	out, notes, err := runCommand(m.t, time.Minute, "", m.current, finalize...)
+	if err != nil || !strings.Contains(string(notes), "hold the level back: "+ids) || !strings.Contains(string(notes), fmt.Sprint("is finalized at ", metadata.MinLevel)) {
+		m.t.Errorf("finalize with older brokers: %v: %s%s\nwant exit code 0, the former level, and the ids of those brokers", err, out, notes)
+	}
+	_, notes, err = runCommand(m.t, time.Minute, "", m.current, append(finalize, "--all")...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 2 || !strings.Contains(string(notes), "older version: "+ids) {
+		m.t.Errorf("finalize --all with older brokers: %v: %s\nwant exit code 2, and the ids of those brokers", err, notes)
+	}
 }
 
 // finalize raises the finalised level of the feature kraftgo.version to the highest one that the

@@ -35,10 +35,8 @@ func TestReleasedBucketsOpen(t *testing.T) {
 		t.Fatalf("found %d archives with a bucket (%v), want two or more", len(archives), err)
 	}
 	for _, archive := range archives {
-		t.Run(filepath.Base(filepath.Dir(archive))+"/"+filepath.Base(archive), func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			unpack(t, archive, dir)
+		forEachOpening(t, archive, func(t *testing.T, o opening) {
+			dir := o.dir
 			bucket := filepath.Join(dir, "bucket")
 			run := func(name string, more map[string]string, checks ...func(*testing.T, *cluster.Node)) {
 				settings := map[string]string{
@@ -57,7 +55,7 @@ func TestReleasedBucketsOpen(t *testing.T) {
 			}
 			run("restored", map[string]string{config.RestoreURL: bucket, config.RestorePoint: "complete", config.BucketURL: t.TempDir()},
 				checkReleasedStreamsGroup, checkBackedUpRecords, checkReleasedSchemas)
-			run("data", nil, checkReleasedStreamsGroup, checkBackedUpRecords, checkReleasedSchemas, checkReleasedBackup)
+			run("data", o.prepare(nil, "data"), checkReleasedStreamsGroup, checkBackedUpRecords, checkReleasedSchemas, checkReleasedBackup)
 			run("data", map[string]string{
 				"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "OAUTHBEARER", config.GroupsClaim: "groups",
 				"sasl.server.callback.handler.class": "OAuthBearerUnsecuredValidatorCallbackHandler", "cluster.acls": "enforced", "super.users": "User:admin",

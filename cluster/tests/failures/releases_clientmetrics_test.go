@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // Release 0.4 has stored client.metrics.enable=true at the founding.
@@ -19,7 +20,7 @@ func TestClientsAreAskedForMetricsOnlyAtAnOperatorsWish(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	unpack(t, "../../../testdata/released/7bf3ce27/clean.tar.gz", dir)
-	upgraded, err := nodetest.StartNode(filepath.Join(dir, "data"), false, nil)
+	upgraded, err := nodetest.StartNode(filepath.Join(dir, "data"), false, map[string]string{config.Migrate: "true"})
 	if err != nil {
 		t.Fatal(err)
 	}

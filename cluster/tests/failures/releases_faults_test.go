@@ -37,21 +37,21 @@ func TestReleasedClustersWithFaultsOpen(t *testing.T) {
 		t.Fatalf("found %d archives with faults (%v), want two or more", len(archives), err)
 	}
 	for _, archive := range archives {
-		t.Run(filepath.Base(filepath.Dir(archive))+"/"+filepath.Base(archive), func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			unpack(t, archive, dir)
+		forEachOpening(t, archive, func(t *testing.T, o opening) {
+			dir := o.dir
 			if strings.HasSuffix(archive, "killed.tar.gz") {
 				loseUnsyncedHalf(t, filepath.Join(dir, "first/logs/logged-0/00000000000000000000.log"))
 			}
 			// The note of a full disk ends when its broker is fenced, so only the replay of the log shows it.
 			var degraded atomic.Pointer[metadata.Image]
-			first := startWithBucket(t, dir, "first", nil, func(m *metadata.Image) {
+			first := startWithBucket(t, dir, "first", o.prepare(nil, "first", "second", "small/third"), func(m *metadata.Image) {
 				if control.IsAside(m, 3, control.DiskFull) {
 					degraded.Store(m)
 				}
 			})
-			checkReleasedConditions(t, cmp.Or(degraded.Load(), first.Metadata().Image()))
+			if !o.isRecovery { // which replays no log
+				checkReleasedConditions(t, cmp.Or(degraded.Load(), first.Metadata().Image()))
+			}
 			startWithBucket(t, dir, "second", nil, nil, first.Address().Gossip)
 			startWithBucket(t, dir, "small/third", nil, nil, first.Address().Gossip)
 			checkNumbered(t, first.Node, "logged", "logged", 100)

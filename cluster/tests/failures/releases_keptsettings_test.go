@@ -15,32 +15,26 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // The release was started with a long offsets.retention.minutes, which this start omits.
-func TestTheFinalizeHandsKeptSettingsToTheCluster(t *testing.T) {
+func TestTheMigrationHandsKeptSettingsToTheCluster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	unpack(t, "../../../testdata/released/7bf3ce27/clean.tar.gz", dir)
-	n, err := nodetest.StartNode(filepath.Join(dir, "data"), false, nil)
+	n, err := nodetest.StartNode(filepath.Join(dir, "data"), false, map[string]string{config.Migrate: "true"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer nodetest.StopNode(t, n)
 	operator := operate.NewClient(nodetest.ManualClient(t, []string{n.Address().Client}))
-	awaitNote := func(kind operate.ProblemKind, severity operate.Severity) {
-		wait.Until(t, "health has the note "+string(kind), func() bool {
-			h, err := operator.Health(t.Context())
-			return err == nil && slices.ContainsFunc(h.Notes, func(p operate.Problem) bool {
-				return p.Kind == kind && p.Severity == severity && strings.Contains(p.Why, `offsets.retention.minutes="100000000"`)
-			})
+	wait.Until(t, "health says that the cluster keeps the setting", func() bool {
+		h, err := operator.Health(t.Context())
+		return err == nil && slices.ContainsFunc(h.Notes, func(p operate.Problem) bool {
+			return p.Kind == operate.SettingKeptByCluster && p.Severity == operate.Note && strings.Contains(p.Why, `offsets.retention.minutes="100000000"`)
 		})
-	}
-	awaitNote(operate.SettingKeptByNode, operate.Warning)
-	if _, err := operator.FinalizeUpgrade(t.Context(), false); err != nil {
-		t.Fatal(err)
-	}
-	awaitNote(operate.SettingKeptByCluster, operate.Note)
+	})
 }
 
 func TestANewNodeDeletesByTheRetentionOfTheCluster(t *testing.T) {

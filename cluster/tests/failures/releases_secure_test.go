@@ -35,16 +35,14 @@ func TestReleasedSecureDirectoriesOpen(t *testing.T) {
 		t.Fatalf("found %d secure directories of released versions (%v), want two or more", len(archives), err)
 	}
 	for _, archive := range archives {
-		t.Run(filepath.Base(filepath.Dir(archive))+"/"+strings.TrimSuffix(filepath.Base(archive), ".tar.gz"), func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			unpack(t, archive, dir)
+		forEachOpening(t, archive, func(t *testing.T, o opening) {
+			dir := o.dir
 			relocateSecondLogDirectory(t, dir)
 			settings := map[string]string{
 				"log.dirs": filepath.Join(dir, "second"), "offsets.retention.minutes": "100000000", "log.retention.ms": "-1",
 				"delegation.token.secret.key": "released", "transaction.max.timeout.ms": fmt.Sprint(math.MaxInt32),
 			}
-			for start := range 2 { // the second start opens the directory as this version has left it
+			for start, settings := range []map[string]string{o.prepare(settings, "data"), settings} { // the second start opens the directory as this version has left it
 				n, err := nodetest.StartNode(filepath.Join(dir, "data"), false, settings)
 				if err != nil {
 					t.Fatal(err)

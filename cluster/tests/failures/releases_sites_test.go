@@ -37,13 +37,12 @@ func TestReleasedSitesOpen(t *testing.T) {
 		t.Fatalf("found %d sites of released versions (%v), want two or more", len(archives), err)
 	}
 	for _, archive := range archives {
-		t.Run(filepath.Base(filepath.Dir(archive))+"/"+strings.TrimSuffix(filepath.Base(archive), ".tar.gz"), func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			unpack(t, archive, dir)
-			for start := range 2 { // the second start opens the directories as this version has left them
+		forEachOpening(t, archive, func(t *testing.T, o opening) {
+			dir := o.dir
+			o.prepare(nil, "source")
+			for start, more := range []map[string]string{o.prepare(nil, "first", "second"), nil} { // the second start opens the directories as this version has left them
 				t.Run(fmt.Sprint("start ", start+1), func(t *testing.T) {
-					r := startReleasedSites(t, dir)
+					r := startReleasedSites(t, dir, more)
 					r.checkBalancer()
 					r.checkConsumerGroup()
 					r.checkShareGroup()
@@ -70,7 +69,8 @@ type releasedSites struct {
 	image   atomic.Pointer[metadata.Image]
 }
 
-func startReleasedSites(t *testing.T, dir string) *releasedSites {
+// startReleasedSites gives further settings to the first node of each cluster.
+func startReleasedSites(t *testing.T, dir string, more map[string]string) *releasedSites {
 	r := &releasedSites{t: t, ctx: nodetest.Context(t)}
 	var sourceAddress string
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
@@ -82,6 +82,9 @@ func startReleasedSites(t *testing.T, dir string) *releasedSites {
 	start := func(name string, applied func(*metadata.Image), seeds ...string) cluster.Address {
 		settings := nodetest.LoopbackSettings()
 		maps.Copy(settings, map[string]string{"offsets.retention.minutes": "100000000", "log.retention.ms": "-1", "transaction.max.timeout.ms": fmt.Sprint(math.MaxInt32)})
+		if len(seeds) == 0 {
+			maps.Copy(settings, more)
+		}
 		n, err := cluster.Start(hooks.With(r.ctx, hooks.Hooks{Dial: dial, Applied: applied}), cluster.Config{Data: filepath.Join(dir, name), Settings: settings, Seeds: seeds})
 		r.must(err)
 		t.Cleanup(func() { nodetest.StopNode(t, n) })

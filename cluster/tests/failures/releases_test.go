@@ -15,13 +15,13 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
+	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // unpack extracts a .tar.gz archive into dir.
@@ -74,38 +74,29 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 		if strings.Contains(filepath.Base(archive), "-") {
 			continue // each other kind has a test of its own
 		}
-		name := filepath.Base(filepath.Dir(archive)) + "/" + strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			unpack(t, archive, dir)
+		forEachOpening(t, archive, func(t *testing.T, o opening) {
 			settings := map[string]string{"offsets.retention.minutes": "100000000", "cluster.acls": "stored"}
-			for range 2 { // the second start opens the directory as this version has left it
-				n, err := nodetest.StartNode(filepath.Join(dir, "data"), false, settings)
+			data := filepath.Join(o.dir, "data")
+			first := o.prepare(settings, "data")
+			for _, settings := range []map[string]string{first, settings} { // the second start opens the directory as this version has left it
+				n, err := nodetest.StartNode(data, false, settings)
 				if err != nil {
 					t.Fatal(err)
 				}
 				checkReleased(t, n)
-				level := checkLevel(t, n, levelOfRelease[filepath.Base(filepath.Dir(archive))])
-				if level < 4 {
-					checkStreamsGroups(t, n, false)
-				}
-				if level < 3 {
-					checkNoConsoleYet(t, n)
-					checkNoMirrorsYet(t, n)
-					checkNoShareGroupsYet(t, n)
-				}
+				checkLevel(t, n, metadata.MinLevel)
+				checkStreamsGroups(t, n)
 				nodetest.StopNode(t, n)
 			}
-			checkConsoleAfterFinalize(t, filepath.Join(dir, "data"), settings, levelOfRelease[filepath.Base(filepath.Dir(archive))] >= 3)
+			checkConsoleStaysAsItWas(t, data, settings, o.level >= 3)
 		})
 	}
 }
 
 var levelOfRelease = map[string]int16{"c8718d7": 1, "8dde799b": 2, "e38bbaaf": 3, "7bf3ce27": 4, "85f1d47a": 5, "b26fbecf": 6, "39f53315": 7}
 
-// checkLevel checks that a start has not changed the finalized level, and returns that.
-func checkLevel(t *testing.T, n *cluster.Node, want int16) int16 {
+// checkLevel checks the finalized level.
+func checkLevel(t *testing.T, n *cluster.Node, want int16) {
 	t.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
 	if err != nil {
@@ -116,40 +107,10 @@ func checkLevel(t *testing.T, n *cluster.Node, want int16) int16 {
 	if level := features.Feature(operate.LevelFeature); err != nil || level == nil || level.Finalized != want {
 		t.Fatalf("the level is %+v (%v), want %d", level, err, want)
 	}
-	return want
 }
 
-// Mirrors begin at level 3. The request is refused before the source is called.
-func checkNoMirrorsYet(t *testing.T, n *cluster.Node) {
-	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	for _, dryRun := range []bool{true, false} {
-		_, err = operate.NewClient(c).CreateMirror(nodetest.Context(t), "old", operate.MirrorOptions{Servers: []string{n.Address().Client}}, nil, dryRun)
-		nodetest.WantError(t, err, "needs level 3", "kraftgo cluster upgrade finalize")
-	}
-}
-
-// Share groups begin at level 3, since the release would not load their records.
-func checkNoShareGroupsYet(t *testing.T, n *cluster.Node) {
-	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	nodetest.WantError(t, operate.NewClient(c).ResetShareOffsets(nodetest.Context(t), "workers", []operate.OffsetChange{{Topic: "t"}}), "needs level 3")
-	joined, err := (&kmsg.ShareGroupHeartbeatRequest{GroupID: "workers", MemberID: "m", SubscribedTopicNames: []string{"t"}}).RequestWith(nodetest.Context(t), c)
-	if err != nil || joined.ErrorCode != kerr.UnsupportedVersion.Code {
-		t.Errorf("a join gets %+v, %v; want UNSUPPORTED_VERSION", joined, err)
-	}
-}
-
-// Streams groups and their settings begin at level 4, since no earlier release would load their records.
-func checkStreamsGroups(t *testing.T, n *cluster.Node, isFinalized bool) {
+// checkStreamsGroups uses the last of Kafka's features that a migration turns on.
+func checkStreamsGroups(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
 	if err != nil {
@@ -158,8 +119,8 @@ func checkStreamsGroups(t *testing.T, n *cluster.Node, isFinalized bool) {
 	defer c.Close()
 	ctx, group := nodetest.Context(t), operate.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: "app"}
 	err = operate.NewClient(c).ChangeSettings(ctx, group, []operate.SettingChange{{Name: "streams.num.standby.replicas", Value: new("1")}})
-	if (err == nil) != isFinalized {
-		t.Errorf("a setting of streams groups gets the error %v; finalized: %t", err, isFinalized)
+	if err != nil {
+		t.Errorf("a setting of streams groups gets the error %v", err)
 	}
 	if _, err := kadm.NewClient(c).FetchOffsets(ctx, "app"); err != nil { // it waits for the coordinator
 		t.Fatal(err)
@@ -167,19 +128,9 @@ func checkStreamsGroups(t *testing.T, n *cluster.Node, isFinalized bool) {
 	join := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	join.Group, join.MemberID, join.RebalanceTimeoutMillis, join.Topology = "app", "m", 60_000, &kmsg.StreamsGroupHeartbeatRequestTopology{}
 	join.ActiveTasks, join.StandbyTasks, join.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
-	want := kerr.UnsupportedVersion.Code
-	if isFinalized {
-		want = 0
+	if joined, err := join.RequestWith(ctx, c.SeedBrokers()[0]); err != nil || joined.ErrorCode != 0 {
+		t.Errorf("a join gets %+v, %v; want no error", joined, err)
 	}
-	if joined, err := join.RequestWith(ctx, c.SeedBrokers()[0]); err != nil || joined.ErrorCode != want {
-		t.Errorf("a join gets %+v, %v; want the error code %d", joined, err, want)
-	}
-}
-
-// The console's connections begin at level 3.
-func checkNoConsoleYet(t *testing.T, n *cluster.Node) {
-	t.Helper()
-	checkConsole(t, n, http.StatusServiceUnavailable, "upgrade finalize")
 }
 
 func checkConsole(t *testing.T, n *cluster.Node, status int, text string) {
@@ -195,18 +146,10 @@ func checkConsole(t *testing.T, n *cluster.Node, status int, text string) {
 }
 
 // A cluster that has had the console keeps it. Another one gets it only when it asks.
-func checkConsoleAfterFinalize(t *testing.T, dir string, settings map[string]string, hadConsole bool) {
+func checkConsoleStaysAsItWas(t *testing.T, dir string, settings map[string]string, hadConsole bool) {
 	t.Helper()
 	n, err := nodetest.StartNode(dir, false, settings)
 	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address().Client))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if _, err := operate.NewClient(c).FinalizeUpgrade(nodetest.Context(t), false); err != nil {
 		t.Fatal(err)
 	}
 	if !hadConsole {
@@ -218,7 +161,6 @@ func checkConsoleAfterFinalize(t *testing.T, dir string, settings map[string]str
 		}
 	}
 	checkConsole(t, n, http.StatusOK, "Create topic")
-	checkStreamsGroups(t, n, true)
 	nodetest.StopNode(t, n)
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,10 +33,8 @@ func TestReleasedClustersInATransferOpen(t *testing.T) {
 		t.Fatalf("found no archive with a transfer (%v)", err)
 	}
 	for _, archive := range archives {
-		t.Run(filepath.Base(filepath.Dir(archive)), func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			unpack(t, archive, dir)
+		forEachOpening(t, archive, func(t *testing.T, o opening) {
+			dir := o.dir
 			logs := filepath.Join(dir, "first/logs")
 			if !hasOverlappingWrites(t, logs) {
 				t.Error("no group of the write-ahead log was written while another was in flight")
@@ -47,16 +46,16 @@ func TestReleasedClustersInATransferOpen(t *testing.T) {
 
 			r := &releasedSites{t: t, ctx: nodetest.Context(t)}
 			var endsInTransfer atomic.Bool
-			first := startMoved(t, filepath.Join(dir, "first"), func(m *metadata.Image) {
+			first := startMoved(t, filepath.Join(dir, "first"), o.prepare(nil, "first", "second"), func(m *metadata.Image) {
 				r.image.Store(m)
 				if moving := m.Topic("moving"); moving != nil && moving.Partitions[0].Transfer == metadata.TransferTo(2) {
 					endsInTransfer.Store(true)
 				}
 			})
-			if !endsInTransfer.Load() {
+			if !endsInTransfer.Load() && !o.isRecovery { // a recovery ends all transfers
 				t.Error("the metadata has no transfer of moving to broker 2")
 			}
-			startMoved(t, filepath.Join(dir, "second"), nil, first.Address().Gossip)
+			startMoved(t, filepath.Join(dir, "second"), nil, nil, first.Address().Gossip)
 			r.address = first.Address().Client
 			r.client = r.newClient()
 			r.operate = operate.NewClient(r.client)
@@ -77,9 +76,10 @@ func TestReleasedClustersInATransferOpen(t *testing.T) {
 }
 
 // startMoved starts a node of an archive at new addresses.
-func startMoved(t *testing.T, data string, applied func(*metadata.Image), seeds ...string) *nodetest.HookedNode {
+func startMoved(t *testing.T, data string, more map[string]string, applied func(*metadata.Image), seeds ...string) *nodetest.HookedNode {
 	t.Helper()
 	settings := nodetest.LoopbackSettings()
+	maps.Copy(settings, more)
 	settings["leader.imbalance.check.interval.seconds"] = "1"
 	c := cluster.Config{Data: data, Settings: settings, Seeds: seeds}
 	n, err := nodetest.StartWithHooks(nodetest.Context(t), c, nodetest.Hooks{Dial: dialUnlessMoved, Applied: applied})

@@ -10,6 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // startReleased starts a node from the data directory that a release has written.
@@ -18,7 +19,7 @@ func startReleased(t *testing.T, sh *commandtest.Shell, release string) *kraftgo
 	if out, err := exec.Command("tar", "-xzf", "../../../testdata/released/"+release+"/clean.tar.gz", "-C", dir).CombinedOutput(); err != nil {
 		t.Fatalf("unpack the directory of release %s: %v, %s", release, err, out)
 	}
-	node := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Found, c.Data = false, filepath.Join(dir, "data") })
+	node := kraftgotest.Start(t, map[string]string{config.Migrate: "true"}, func(c *cluster.Config) { c.Found, c.Data = false, filepath.Join(dir, "data") })
 	sh.Setenv("KRAFTGO_BOOTSTRAP_SERVER", node.Client())
 	return node
 }

@@ -57,6 +57,7 @@ var flagSettings = map[string]string{
 	"client": "listeners", "advertise": "advertised.listeners", "internal": "internal.listener", "gossip": "gossip.listener",
 	"secret-file": "cluster.secret.file", "admin": "admin.listener", "rack": "broker.rack", "broker-id": "broker.id", "log-level": "log.level", "log-format": "log.format", "data": "data.dir",
 	"registry": config.RegistryListener, "bucket": config.BucketURL, "bucket-key-file": config.BucketKeyFile, "restore": config.RestoreURL, "point": config.RestorePoint, "nodes": config.RestoreNodes,
+	"migrate": config.Migrate,
 }
 
 // settingsOf returns the settings of a node. Flags take precedence over environment variables, and
@@ -138,6 +139,10 @@ func replaceFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "replace", Usage: "replace a broker that is down and has permanently lost its data directory (with --broker-id); records that no other broker holds are lost"}
 }
 
+func migrateFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "migrate", Usage: "migrate a cluster of release 0.6 or older, after all its nodes were stopped; cannot be undone (cluster.migrate)"}
+}
+
 // StartCommand returns 'kraftgo start'.
 func StartCommand() *cli.Command {
 	return &cli.Command{
@@ -146,7 +151,7 @@ func StartCommand() *cli.Command {
 		UsageText:   "kraftgo start --data DIR [flags]",
 		Description: "Example:\n\n  kraftgo start --data ./n1\n\nThe directory has the node's id, rack, addresses and secret. Pass --config and --set again: of these settings, the\nnode keeps only those whose omission would delete records or admit more clients.",
 		Flags: append(NodeFlags(), &cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory (data.dir)"},
-			&cli.BoolFlag{Name: "readmit", Usage: "bring back a broker that was removed from the cluster, with the data in its directory"}, replaceFlag()),
+			&cli.BoolFlag{Name: "readmit", Usage: "bring back a broker that was removed from the cluster, with the data in its directory"}, replaceFlag(), migrateFlag()),
 		Action: func(c *cli.Context) error { return runNode(c, starting) },
 	}
 }

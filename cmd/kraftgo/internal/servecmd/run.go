@@ -26,7 +26,7 @@ func RunCommand() *cli.Command {
 			"If the directory has a node, that node starts again. If it is empty, a new node joins the cluster of a seed. While no seed is in\na cluster, the node waits. It creates a cluster only with --expect N, once all N nodes are up, or with --founder HOST, on the\nmachine of that name. With --expect, the seeds must name all N nodes. A seed may be a DNS name with the addresses of several\nnodes, including this node. If DNS does not know the name yet, the node waits for it.\n\nWith --secret-file, a token or --secure the node listens on all addresses of the machine, and without them only on 127.0.0.1, unless you\ngive others. In a cluster from before release 0.7, the schema registry stays on 127.0.0.1 without --registry.",
 		Flags: append(slices.Concat(NodeFlags(), tokenFlags(), restoreFlags()), &cli.StringFlag{Name: "data", Usage: "the data `DIR`ectory (data.dir)"},
 			&cli.IntFlag{Name: "expect", Usage: "create a cluster of `N` nodes, once all of them are up"},
-			replaceFlag(),
+			replaceFlag(), migrateFlag(),
 			&cli.StringFlag{Name: "idle-file", EnvVars: []string{"POD_IDLE_FILE"}, Usage: "for a repair: start the node only when `FILE` does not exist, and answer probes until then, at --admin or :9644"},
 			&cli.BoolFlag{Name: "secure", Usage: "create a cluster with TLS, authentication, ACLs and a cluster secret, as 'kraftgo init --secure'; with seeds, all nodes need the same secrets ('kraftgo manual security#from-secrets-alone')"},
 			&cli.StringFlag{Name: "founder", Usage: "create the cluster if this machine is `HOST`, for example the first pod of a StatefulSet"}),

@@ -1,0 +1,114 @@
+package e2e
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
+)
+
+// migrate stops all nodes of an older release, and starts them with this one.
+func migrate(nodes ...*process) {
+	for _, p := range nodes {
+		p.stop()
+	}
+	launchMigration(nodes...)
+	for _, p := range nodes {
+		p.awaitReady()
+	}
+}
+
+func launchMigration(nodes ...*process) {
+	for _, p := range nodes {
+		p.program = binary(p.t)
+		p.launch("start", "--migrate")
+	}
+}
+
+// wantRefusal checks that this release does not start a stopped node.
+func (p *process) wantRefusal(text string, args ...string) {
+	p.t.Helper()
+	_, notes, err := runCommand(p.t, time.Minute, "", binary(p.t), append(append([]string{"start", "--data", p.dir}, args...), p.args...)...)
+	if err == nil || !strings.Contains(string(notes), text) {
+		p.t.Fatalf("a start with %q: %v: %s\nwant a refusal with %q", args, err, notes, text)
+	}
+}
+
+// A cluster of an older release, with compacted topics and open transactions, is migrated, and killed at each stage of
+// that. One node is away meanwhile. In the end each node has all that was committed, and nothing that was aborted or deleted.
+func TestAMigrationSurvivesKills(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	for _, release := range []string{releaseOfLevel2, releaseOfLevel6} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			older, last := releasedBinary(t, release), releasedBinary(t, lastRelease)
+			u := startUpgradeRun(t, older)
+			a, b, late := u.nodes[0], u.nodes[1], u.nodes[2]
+			kept, dropped := u.beginHeld("kept"), u.beginHeld("dropped")
+			u.load.start()
+			u.awaitCleaning(a)
+
+			_, notes, err := runCommand(t, time.Minute, "", binary(t), "kubernetes", "prepare", "--name", "events", "--pods", "3", "-b", a.clientAddr)
+			if err == nil || !strings.Contains(string(notes), "'helm uninstall events'") {
+				t.Errorf("the chart's hook: %v: %s\nwant a refusal that names the way to migrate", err, notes)
+			}
+
+			// A node that was refused goes on with its release.
+			u.change(a, func(p *process) {
+				p.stop()
+				p.wantRefusal("or stop all nodes and start each with --migrate")
+				p.wantRefusal("while an older release runs at", "--migrate")
+			}, older)
+			u.check(a, "after the refusals")
+
+			u.load.stop()
+			late.kill()
+			a.kill()
+			b.stop()
+			killMigration(u, a, b)
+			launchMigration(a, b)
+			a.awaitReady()
+			b.awaitReady()
+			late.program = binary(t)
+			late.restart()
+			u.waitUntilHealthy()
+
+			// The migration ends at the level of the last release, which can still take over.
+			u.load.start()
+			u.change(b, (*process).stop, last)
+			u.check(b, "with the last release")
+			u.change(b, (*process).kill, binary(t))
+			u.endHeld(kept, dropped)
+		})
+	}
+}
+
+// killMigration begins a migration several times, and kills the nodes ever later: while they elect a controller, around
+// its commit, and while they open their logs.
+func killMigration(u *upgradeRun, nodes ...*process) {
+	const elected = "this node is the controller"
+	for _, stage := range []struct {
+		line  string
+		delay time.Duration
+	}{
+		{"starting", 20 * time.Millisecond}, {elected, 0}, {elected, 3 * time.Millisecond}, {"was migrated|ready", 0},
+		{elected, 10 * time.Millisecond}, {elected, 40 * time.Millisecond}, {elected, 200 * time.Millisecond},
+	} {
+		launchMigration(nodes...)
+		line := regexp.MustCompile(stage.line)
+		for !slices.ContainsFunc(nodes, func(p *process) bool { return line.MatchString(p.stderr.String()) }) {
+			u.must("wait for the line "+stage.line, u.ctx.Err())
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(stage.delay)
+		for _, p := range nodes {
+			p.kill()
+			lines := strings.Split(strings.TrimSpace(p.stderr.String()), "\n")
+			u.t.Logf("broker %d was killed after: %s", p.brokerID, lines[len(lines)-1])
+		}
+	}
+}
