@@ -24,7 +24,7 @@ func (c *Client) AllSettings(ctx context.Context, r Resource, names ...string) (
 		return !isWanted || !k.Internal || k.Origin == config.Kafka || len(k.Synonyms) > 0 || hasSetting(out, k.Name)
 	})
 	if len(hidden) > 0 && (r.Type == kmsg.ConfigResourceTypeTopic || r.Type == kmsg.ConfigResourceTypeGroupConfig) {
-		level, err := c.finalizedLevel(ctx)
+		level, err := c.FinalizedLevel(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -49,9 +49,9 @@ func addDefaults(list []Setting, keys []*config.Key, level int16) []Setting {
 	return list
 }
 
-// finalizedLevel returns the level of [LevelFeature], and 0 for Apache Kafka. Unlike [Client.Features],
+// FinalizedLevel returns the level of [LevelFeature], and 0 for Apache Kafka. Unlike [Client.Features],
 // it asks a single broker, and so does not wait for one that hangs.
-func (c *Client) finalizedLevel(ctx context.Context) (int16, error) {
+func (c *Client) FinalizedLevel(ctx context.Context) (int16, error) {
 	request := kmsg.NewPtrApiVersionsRequest()
 	request.ClientSoftwareName, request.ClientSoftwareVersion = "kraftgo", "client"
 	response, err := request.RequestWith(ctx, c.kafka)

@@ -5,11 +5,8 @@ package main
 import (
 	"context"
 	"fmt"
-	goversion "go/version"
-	"maps"
 	"net"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -109,19 +106,10 @@ func drainMachine(t *testing.T, l *lab) {
 	l.must(t, "kubectl wait --for create pod/events-2; kubectl wait --for condition=Ready --timeout 5m pod/events-{1,2}")
 }
 
-func TestLabManifestUpgradesTheLastRelease(t *testing.T) {
-	last := slices.MaxFunc(slices.Collect(maps.Keys(releasedCharts)), func(a, b string) int { return goversion.Compare("go"+a, "go"+b) })
-	testManifestUpgrade(t, releasedCharts[last], "3")
-}
-
-// Release 0.3 is the last whose manifest has another preStop command. Its nodes have the ids from 1 to 3, so the
-// fourth pod cannot take its ordinal.
-func TestLabManifestUpgradesRelease03(t *testing.T) { testManifestUpgrade(t, "e38bbaaf", "1003") }
-
-// A cluster that the manifest and the image of a commit have made takes today's, and can then shrink
+// A cluster that the manifest and the image of the last release have made takes today's, and can then shrink
 // and grow on its old volumes.
-func testManifestUpgrade(t *testing.T, commit, fourthID string) {
-	old := buildRelease(t, commit, "container")
+func TestLabManifestUpgradesTheLastRelease(t *testing.T) {
+	old := buildRelease(t, lastChartCommit, "container")
 	l := startLab(t, map[string]string{labImage + ":old": old})
 	apply := func(dir, tag string) string {
 		return fmt.Sprintf(`sed 's|image: kraftgo$|image: %s:%s|' %s | kubectl apply -f -; kubectl rollout status statefulset/kraftgo --timeout 8m`, labImage, tag, quote(dir+"/kubernetes.yaml"))
@@ -142,8 +130,8 @@ func testManifestUpgrade(t *testing.T, commit, fourthID string) {
 		return fmt.Sprintf("kubectl scale statefulset/kraftgo --replicas %d; kubectl rollout status statefulset/kraftgo --timeout 5m", n)
 	}
 	w.step(t, "3 to 4 to 3 to 4 nodes", func() {
-		l.must(t, scale(4)+"; kraftgo node decommission "+fourthID+" --watch"+flags+"; "+scale(3)+"; kubectl wait --for delete pod/kraftgo-3 --timeout 1m")
-		l.must(t, scale(4)+"; kraftgo node describe "+fourthID+flags+" | grep 'state  *alive$'")
+		l.must(t, scale(4)+"; kraftgo node decommission 3 --watch"+flags+"; "+scale(3)+"; kubectl wait --for delete pod/kraftgo-3 --timeout 1m")
+		l.must(t, scale(4)+"; kraftgo node describe 3"+flags+" | grep 'state  *alive$'")
 	})
 	w.finish(t)
 }

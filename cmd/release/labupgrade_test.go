@@ -10,8 +10,11 @@ import (
 	"testing"
 )
 
-// releasedCharts has the commits of the released charts, by their versions.
-var releasedCharts = map[string]string{"0.4.0": "7bf3ce27", "0.5.0": "85f1d47a", "0.6.0": "b26fbecf", "0.7.0": "39f53315"}
+// The versions and commits of the last released chart, and of the oldest one.
+const (
+	lastChart, lastChartCommit     = "0.7.0", "39f53315"
+	oldestChart, oldestChartCommit = "0.4.0", "7bf3ce27"
+)
 
 // buildRelease returns a folder with the program of a commit, and with further parts of its release.
 func buildRelease(t *testing.T, commit, parts string) string {
@@ -29,23 +32,36 @@ func buildRelease(t *testing.T, commit, parts string) string {
 	return old
 }
 
-// A cluster of the released chart takes today's under load, can go back, and takes the new values.
-func TestLabChartUpgradesTheReleasedChart(t *testing.T) {
-	for version, commit := range releasedCharts {
-		t.Run(version, func(t *testing.T) { testChartUpgrade(t, version, commit) })
-	}
-}
-
-func testChartUpgrade(t *testing.T, version, commit string) {
+// installRelease starts a lab with a cluster of a released chart.
+func installRelease(t *testing.T, version, commit string) *lab {
 	old := buildRelease(t, commit, "container,chart")
 	l := startLab(t, map[string]string{labImage + ":" + version: old})
 	released := *l
 	released.chart = filepath.Join(old, "kraftgo-"+version+".tgz")
 	l.must(t, released.helm("install", "events", "--set 'apply.file=topics: [{name: load}]' --set 'settings.num\\.partitions=6'")+rolledOut)
+	return l
+}
+
+// The hook refuses to upgrade a cluster of an older chart pod by pod, and its advice works.
+func TestLabChartMigratesAnOlderCluster(t *testing.T) {
+	l := installRelease(t, oldestChart, oldestChartCommit)
+	l.must(t, "echo kept | kubectl exec -i events-0 -- /kraftgo produce load")
+	const listPods = "kubectl get pod events-{0..2} -o 'jsonpath={..uid}'"
+	pods := l.must(t, listPods)
+	l.fails(t, l.helm("upgrade", "events", "--reuse-values"), "cluster.migrate=true")
+	l.expect(t, listPods, pods)
+	l.must(t, "helm uninstall events; kubectl wait --for delete --timeout 12m pod/events-{0..2}")
+	l.must(t, l.helm("install", "events", "--set 'settings.cluster\\.migrate=true'")+rolledOut+"; "+isWell)
+	l.expect(t, inEvents+"consume load --from start --until end 2> /dev/null", "kept")
+}
+
+// A cluster of the released chart takes today's under load, can go back, and takes the new values.
+func TestLabChartUpgradesTheReleasedChart(t *testing.T) {
+	l := installRelease(t, lastChart, lastChartCommit)
 	secrets := l.must(t, listSecrets)
 	upgrade := func(flags string) string { return l.helm("upgrade", "events", "--reuse-values "+flags) }
 	w := startLoad(t, l.secureOptions(t)...)
-	w.step(t, "today's chart with the released image", func() { l.must(t, upgrade("--set image.tag="+version)+rolledOut) })
+	w.step(t, "today's chart with the released image", func() { l.must(t, upgrade("--set image.tag="+lastChart)+rolledOut) })
 	w.step(t, "back to the released chart", func() { l.must(t, "helm rollback events"+rolledOut) })
 	writeText(t, l.dir, "values.yaml", `
 commonLabels: {cost: shop}

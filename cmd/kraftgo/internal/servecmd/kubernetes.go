@@ -47,7 +47,7 @@ func KubernetesCommand() *cli.Command {
 				Action: exit.EndOnSignal(prestop),
 			},
 			{
-				Name: "prepare", Usage: "before an install or upgrade: check settings, and decommission the brokers of pods that will be removed", UsageText: "kraftgo kubernetes prepare --name NAME --pods NUMBER [flags]",
+				Name: "prepare", Usage: "before an install or upgrade: check settings and the feature level, and decommission the brokers of pods that will be removed", UsageText: "kraftgo kubernetes prepare --name NAME --pods NUMBER [flags]",
 				Description: cmdline.Example("  kraftgo kubernetes prepare --name events --pods 3 -b events:9092 --login-dir /login") + "\n\nIf no pod is removed, the command does not need the brokers, so that an upgrade can repair a cluster that is down.",
 				Flags: setFlags(cmdline.RepeatedFlag("set", "a setting for the nodes, as `KEY=VALUE`"), accountFlag,
 					&cli.IntFlag{Name: "former-pods", EnvVars: []string{"FORMER_PODS"}, Usage: "the `NUMBER` of pods that the cluster had last, also if they do not exist now"},
@@ -102,6 +102,9 @@ func prepareUpgrade(c *cli.Context) error {
 		output.PrintNote(c, "warning: %v", err)
 	case err != nil:
 		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if err := checkRollingUpgrade(c, set.Name); err != nil {
+		return err
 	}
 	api, err := kubernetes.NewAPI(c.String("account-dir"), environ.Of(c).Variables.Get)
 	if err != nil {

@@ -41,21 +41,30 @@ func chartProperties(c *cli.Context) (map[string]string, error) {
 	}, nil
 }
 
-// connectAsChart opens a session with the login of --login-dir. It tries again for at most limit.
-func connectAsChart(c *cli.Context, limit time.Duration) (s *connection.Session, err error) {
+// chartSettings returns the settings of a client with the login of --login-dir.
+func chartSettings(c *cli.Context) (connection.Settings, error) {
 	client, err := connection.ClientSettings(c)
 	if err != nil {
-		return nil, err
+		return client, err
 	}
 	properties, err := chartProperties(c)
 	if err != nil {
-		return nil, err
+		return client, err
 	}
 	login, err := props.ClientOptions(properties, c.App.ErrWriter)
 	if err != nil {
-		return nil, fmt.Errorf("--login-dir: %w", err)
+		return client, fmt.Errorf("--login-dir: %w", err)
 	}
 	client.Options = append(client.Options, login...)
+	return client, nil
+}
+
+// connectAsChart opens a session with the login of --login-dir. It tries again for at most limit.
+func connectAsChart(c *cli.Context, limit time.Duration) (s *connection.Session, err error) {
+	client, err := chartSettings(c)
+	if err != nil {
+		return nil, err
+	}
 	err = kubernetes.Retry(c.Context, limit, reportChanges(c, func(context.Context) (err error) {
 		s, err = connection.OpenWith(c.Context, client, connection.ReachTimeout)
 		return err

@@ -127,7 +127,7 @@ func TestPrepareWithoutBrokers(t *testing.T) {
 func TestPrepareRefusesSettingsThatLockTheChartOut(t *testing.T) {
 	t.Parallel()
 	sh := commandtest.NewShell(t)
-	prepare := "kubernetes prepare --name events --pods 3 --account-dir " + newKubernetes(t, sh, `{"spec": {"replicas": 3}}`)
+	prepare := "kubernetes prepare --name events --pods 3 -b " + port.Reserve(t) + " --account-dir " + newKubernetes(t, sh, `{"spec": {"replicas": 3}}`)
 	const secure = " --login-dir login --set "
 	for _, test := range []struct{ flags, refusal string }{
 		{secure + "super.users=User:administrator", "lacks User:admin"},

@@ -31,7 +31,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-pre
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}-prepare, namespace: {{ quote .Release.Namespace }}}
 ---
-# The new image checks the new settings, and decommissions the brokers of the pods that go. If it fails, Helm changes nothing.
+# The new image checks the new settings and the feature level, and decommissions the brokers of the pods that go. If it fails, Helm changes nothing.
 apiVersion: batch/v1
 kind: Job
 metadata:
