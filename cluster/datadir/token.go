@@ -10,8 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // Token is all that a new node needs to join a cluster.
@@ -114,11 +113,7 @@ func ReadTokenFile(name string) (Token, error) {
 
 // ParseToken is the inverse of [Token.String].
 func ParseToken(s string) (t Token, err error) {
-	// Some editors write a byte-order mark, and '>' in Windows PowerShell writes UTF-16.
-	if s, _, err = transform.String(unicode.BOMOverride(transform.Nop), s); err != nil {
-		return t, err
-	}
-	body, ok := strings.CutPrefix(strings.TrimSpace(s), tokenPrefix)
+	body, ok := strings.CutPrefix(strings.TrimSpace(textfile.Decode(s)), tokenPrefix)
 	if !ok {
 		return t, fmt.Errorf("this is no token: 'kraftgo cluster token' prints one, which begins with %s", tokenPrefix)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	store "github.com/kraftgo/kraftgo/coordinator/registry"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // route is a method with a path, and its handler. The result of the handler is sent as JSON, or as it is if it is a rawText.
@@ -234,7 +235,7 @@ func (c *call) decodeBody(into any) error {
 	if countElements(c.Body) > maxBodyElements {
 		return failure(subjects.CodeTooLarge, "A request has at most %d objects and elements of arrays.", maxBodyElements)
 	}
-	err := json.Unmarshal(bytes.TrimPrefix(c.Body, []byte("\ufeff")), into)
+	err := json.Unmarshal(textfile.Decode(c.Body), into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
 		err = fmt.Errorf("the field %q cannot be this %s", wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], wrong.Value)
 	} else if ok {

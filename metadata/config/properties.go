@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // MaxPropertiesBytes bounds a settings file.
@@ -43,7 +45,7 @@ func ReadProperties(r io.Reader, name string) (map[string]string, error) {
 // If a key occurs twice, the last value is used. Blanks at the end of a value are part of the
 // value; [Key.Canonical] removes them except from passwords.
 //
-// The text is UTF-8. Bytes that are not valid UTF-8 are read as Latin-1. This differs from Java,
+// The text is UTF-8, or UTF-16 with a byte-order mark. Bytes that are not valid UTF-8 are read as Latin-1. This differs from Java,
 // which reads the whole file as Latin-1.
 func ParseProperties(text []byte) (map[string]string, error) {
 	decoded, err := decodeText(text)
@@ -63,12 +65,11 @@ func ParseProperties(text []byte) (map[string]string, error) {
 	return out, nil
 }
 
-// decodeText returns the text of a settings file as valid UTF-8. It refuses UTF-16.
+// decodeText returns the text of a settings file as valid UTF-8.
 func decodeText(text []byte) (string, error) {
-	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) || bytes.IndexByte(text, 0) >= 0 {
-		return "", errors.New("the file is UTF-16, or not a text file; save it as UTF-8")
+	if text = textfile.Decode(text); bytes.IndexByte(text, 0) >= 0 {
+		return "", errors.New("the file is UTF-16 without a byte-order mark, or not a text file; save it as UTF-8")
 	}
-	text = bytes.TrimPrefix(text, []byte("\ufeff")) // the byte-order mark that some editors write
 	if utf8.Valid(text) {
 		return string(text), nil
 	}

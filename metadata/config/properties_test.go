@@ -33,6 +33,8 @@ func TestPropertiesAreReadAsByJava(t *testing.T) {
 		// Java reads other values from the texts below. ParseProperties does not read a byte-order
 		// mark as part of the text. It reads valid UTF-8 as UTF-8, and other bytes as Latin-1.
 		{"\xef\xbb\xbfa=1", map[string]string{"a": "1"}},
+		{"\xff\xfea\x00=\x001\x00", map[string]string{"a": "1"}},
+		{"\xfe\xff\x00a\x00=\x001", map[string]string{"a": "1"}},
 		{"a=Z\xc3\xbcrich\nb=Z\xfcrich", map[string]string{"a": "Z\u00fcrich", "b": "Z\u00fcrich"}},
 	} {
 		got, err := ParseProperties([]byte(tc.text))
@@ -44,8 +46,6 @@ func TestPropertiesAreReadAsByJava(t *testing.T) {
 		"a=1\n\nb=x\\\n\\u12":        "line 3",
 		`a=C:\users`:                 `\u`,
 		`a=\u00g0`:                   `\u`,
-		"\xff\xfea\x00=\x001\x00":    "UTF-16",
-		"\xfe\xff\x00a\x00=\x001":    "UTF-16",
 		"a\x00=\x001\x00\n\x00b\x00": "UTF-16",
 	} {
 		if _, err := ParseProperties([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // ErrDamaged means that an object does not have what was written to it.
@@ -69,7 +71,7 @@ func ParseKeys(text []byte) (keys Keys, err error) {
 	if len(text) > maxKeyFileBytes || !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return nil, errors.New("is not a short text in UTF-8")
 	}
-	for _, line := range strings.FieldsFunc(strings.TrimPrefix(string(text), "\uFEFF"), func(r rune) bool { return r == '\n' || r == '\r' }) {
+	for _, line := range strings.FieldsFunc(string(textfile.Decode(text)), func(r rune) bool { return r == '\n' || r == '\r' }) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

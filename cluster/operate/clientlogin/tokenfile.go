@@ -10,12 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cluster/security/sso"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // WithTokenFile returns properties that log in with the token in a file, whose path is absolute. It
@@ -45,12 +43,7 @@ func readTokenFile(ctx context.Context, path string, properties map[string]strin
 	}
 	if _, err := sso.File(path).Read(); errors.Is(err, fs.ErrNotExist) {
 		text, err := os.ReadFile(path)
-		if err != nil {
-			return "", err
-		}
-		// Some editors write a byte-order mark, and '>' in Windows PowerShell writes UTF-16.
-		text, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), text)
-		return strings.TrimSpace(string(text)), err
+		return strings.TrimSpace(string(textfile.Decode(text))), err
 	}
 	authorities, err := tlskeys.TrustedPEM(properties)
 	if err != nil {

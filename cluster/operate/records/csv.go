@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // CSVOptions are the flags for CSV.
@@ -51,7 +52,7 @@ const unnamedFirstColumn = "column1"
 
 // newCSVRows reads the first row, which has the names of the columns.
 func newCSVRows(in io.Reader, limit int, o CSVOptions, note func(string)) (*csvRows, error) {
-	rows, err := openCSV(NewTextReader(in), o.Separator, limit)
+	rows, err := openCSV(textfile.NewReader(in), o.Separator, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +141,7 @@ func (r *csvRows) listColumns() string {
 // repeatsHeader reports whether a row has the names of the columns, as in files that were joined.
 func (r *csvRows) repeatsHeader(row []csvField) bool {
 	return slices.EqualFunc(row, r.columns, func(f csvField, c csvColumn) bool {
-		name := strings.TrimPrefix(f.trimmed(), string(byteOrderMark))
+		name := textfile.Decode(f.trimmed())
 		return name == c.name || name == "" && c.isUnnamed
 	})
 }

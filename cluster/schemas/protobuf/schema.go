@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // Schema is what [Parse] returns.
@@ -89,7 +90,7 @@ const baseMemoryBytes = 1 << 10
 
 // cleanText removes a byte order mark and the white space at the end. Lines and columns stay.
 func cleanText(text string) string {
-	return strings.TrimRight(strings.TrimPrefix(text, "\ufeff"), " \t\r\n")
+	return strings.TrimRight(textfile.Decode(text), " \t\r\n")
 }
 
 // Format implements [schema.Schema].

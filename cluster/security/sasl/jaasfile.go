@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // ParseJAASFile returns the login modules in a JAAS file, by the names of their sections. Errors
@@ -15,7 +17,8 @@ func ParseJAASFile(text string) (map[string][]Login, error) {
 		return nil, fmt.Errorf("it has %d bytes, and may have at most %d", len(text), maxJAASBytes)
 	}
 	sections := map[string][]Login{}
-	rest := skipSpaceAndComments(strings.TrimPrefix(text, "\ufeff"))
+	text = textfile.Decode(text)
+	rest := skipSpaceAndComments(text)
 	faultAt := func(want string) error {
 		return fmt.Errorf("line %d: want %s", 1+strings.Count(text[:len(text)-len(rest)], "\n"), want)
 	}

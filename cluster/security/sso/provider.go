@@ -35,11 +35,10 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/base/requestlog"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 const (
@@ -106,9 +105,7 @@ func New(o Options) (*Provider, error) {
 		if config.RootCAs, _ = x509.SystemCertPool(); config.RootCAs == nil { // the machine has none
 			config.RootCAs = x509.NewCertPool()
 		}
-		// Go would skip a certificate after a byte-order mark, and all of a file in UTF-16.
-		text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), o.Authorities)
-		if err != nil || !config.RootCAs.AppendCertsFromPEM(text) {
+		if !config.RootCAs.AppendCertsFromPEM(textfile.Decode(o.Authorities)) {
 			return nil, errors.New("the file with the provider's authority has no certificate in PEM")
 		}
 	}

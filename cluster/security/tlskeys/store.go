@@ -12,7 +12,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf16"
+
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // maxStoreBytes limits the size of a file or setting with keys. A list of all public authorities
@@ -48,7 +49,7 @@ type keyEntry struct {
 func readStore(data []byte, storePassword, keyPassword string) (*store, error) {
 	var out *store
 	var err error
-	data = toUTF8(data)
+	data = textfile.Decode(data)
 	kind := storeKind(data)
 	switch kind {
 	case "PEM":
@@ -88,28 +89,9 @@ func storeKind(data []byte) string {
 	return ""
 }
 
-// toUTF8 returns a text in UTF-16 as UTF-8, and other data unchanged. A text in UTF-16 begins with
-// a byte-order mark, and no PKCS12 or JKS store begins with the same bytes.
-func toUTF8(data []byte) []byte {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return data
-	}
-	var text []uint16
-	for ; len(data) >= 2; data = data[2:] {
-		text = append(text, order.Uint16(data))
-	}
-	return []byte(string(utf16.Decode(text)))
-}
-
 // JoinPEM returns the content of two files in PEM as one text. Each file may be in UTF-16.
 func JoinPEM(first, second []byte) []byte {
-	return slices.Concat(toUTF8(first), []byte("\n"), toUTF8(second))
+	return slices.Concat(textfile.Decode(first), []byte("\n"), textfile.Decode(second))
 }
 
 const (

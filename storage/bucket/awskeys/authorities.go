@@ -31,7 +31,7 @@ func (s *Source) Trust(c *tls.Config) error {
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	if !pool.AppendCertsFromPEM([]byte(text)) {
+	if !pool.AppendCertsFromPEM(text) {
 		return fmt.Errorf("the bundle of authorities %s has no certificate in the form PEM", name)
 	}
 	c.RootCAs = pool

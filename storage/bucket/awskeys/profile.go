@@ -9,12 +9,17 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"time"
+
+	"gopkg.in/ini.v1"
+
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // processTimeout bounds a credential_process, which may wait for its user.
@@ -58,7 +63,15 @@ func inHome(name string) string {
 	return filepath.Join(cmp.Or(home, "/"), ".aws", name)
 }
 
+// profileSyntax is that of Amazon's tools.
+var profileSyntax = ini.LoadOptions{
+	InsensitiveKeys: true, KeyValueDelimiters: "=", SpaceBeforeInlineComment: true, SkipUnrecognizableLines: true, IgnoreContinuation: true, PreserveSurroundedQuote: true,
+}
+
 // readProfile returns the values of a profile in the two files of Amazon's tools. Those in the credentials file win.
+//
+// The reader of AWS's library passes over a file that it may not read, and over the first profile after a byte-order
+// mark. The next source of keys would then be used, which is another identity.
 func readProfile(profile string) (map[string]string, error) {
 	values := map[string]string{}
 	for _, file := range []struct{ name, section string }{
@@ -68,41 +81,35 @@ func readProfile(profile string) (map[string]string, error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("the AWS profile %s: %w", profile, err)
 		}
-		isInside := false
-		for line := range strings.Lines(text) {
-			line = strings.TrimSpace(line)
-			if rest, ok := strings.CutPrefix(line, "["); ok {
-				name, _, _ := strings.Cut(rest, "]")
-				name = strings.Join(strings.Fields(name), " ")
-				isInside = name == file.section || name == profile && profile == "default"
-			} else if name, value, ok := strings.Cut(line, "="); ok && isInside {
-				name = strings.ToLower(strings.TrimSpace(name))
-				if name == "credential_process" || name == "ca_bundle" {
-					values[name] = strings.TrimSpace(value)
-				} else if words := strings.Fields(value); len(words) > 0 { // a comment may follow
-					values[name] = strings.Trim(words[0], `"'`)
-				}
+		parsed, err := ini.LoadSources(profileSyntax, text)
+		if err != nil { // its text may quote a secret
+			return nil, fmt.Errorf("the AWS profile %s: %s has a line that is neither [NAME] nor KEY = VALUE", profile, file.name)
+		}
+		for _, s := range parsed.Sections() {
+			if name := strings.Join(strings.Fields(s.Name()), " "); name == file.section || name == profile && profile == "default" {
+				maps.Copy(values, s.KeysHash())
 			}
+		}
+	}
+	for name, value := range values {
+		if name != "credential_process" { // the shell reads its quotes
+			values[name] = strings.Trim(value, `"'`)
 		}
 	}
 	return values, nil
 }
 
-// readSmallFile returns the text of a file without its byte order mark.
-func readSmallFile(name string) (string, error) {
+func readSmallFile(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
-	switch {
-	case len(text) > maxFileBytes:
-		return "", fmt.Errorf("%s has more than %d bytes", name, maxFileBytes)
-	case bytes.IndexByte(text, 0) >= 0:
-		return "", fmt.Errorf("%s is not UTF-8: save it as that", name)
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), maxFileBytes+1))
+	if len(text) > maxFileBytes {
+		return nil, fmt.Errorf("%s has more than %d bytes", name, maxFileBytes)
 	}
-	return strings.TrimPrefix(string(text), "\ufeff"), err
+	return text, err
 }
 
 const maxFileBytes = 1 << 20

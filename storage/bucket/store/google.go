@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -19,6 +18,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/signer"
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/google"
+
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // googleHost is the only host of Google that the S3 library accepts.
@@ -141,7 +142,7 @@ func (l googleLogin) Token() (*oauth2.Token, error) {
 }
 
 func (l googleLogin) tokenOf(ctx context.Context, text []byte) (*oauth2.Token, error) {
-	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	text = textfile.Decode(text)
 	var file struct {
 		Type   google.CredentialsType `json:"type"`
 		Source struct {

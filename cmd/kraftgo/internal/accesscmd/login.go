@@ -13,7 +13,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin"
-	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/security/sso"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -23,6 +22,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/props"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 const defaultScopes = "openid,offline_access"
@@ -124,7 +124,7 @@ func loginClient(c *cli.Context, file sso.File) (sso.Options, error) {
 		if err != nil {
 			return o, fmt.Errorf("--client-secret-file: %w", err)
 		}
-		o.ClientSecret = strings.TrimSpace(string(records.DecodeText(secret)))
+		o.ClientSecret = strings.TrimSpace(string(textfile.Decode(secret)))
 	}
 	o.RedirectURL, err = loginRedirectURL(c, o.RedirectURL)
 	return o, err

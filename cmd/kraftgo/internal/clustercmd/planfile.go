@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // givenPlan is a plan that was read from a file.
@@ -64,7 +65,7 @@ type planEntry struct {
 // ignores unknown fields. But an unknown field is an error if its name is probably a misspelling of
 // a known one. The caller puts the name of the file before the text of an error.
 func parsePlan(text []byte) (*givenPlan, error) {
-	if text = records.DecodeText(text); bytes.IndexByte(text, 0) >= 0 {
+	if text = textfile.Decode(text); bytes.IndexByte(text, 0) >= 0 {
 		return nil, errors.New("is no plan: it is UTF-16 without a byte-order mark, or not a text file; save it as UTF-8")
 	}
 	if !utf8.Valid(text) {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // Input says where files and passwords come from.
@@ -174,7 +174,7 @@ func readText(r io.Reader, limit int64) ([]byte, error) {
 	if err == nil && int64(len(text)) > limit {
 		err = fmt.Errorf("it has more than %d KiB", limit>>10)
 	}
-	return records.DecodeText(text), err
+	return textfile.Decode(text), err
 }
 
 // readPassword sets the user's password from the source that the user names, or else from

@@ -19,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // A file of offsets has a line for each partition: topic,partition,offset. A file of several groups
@@ -80,7 +81,7 @@ func readOffsetsFile(c *cli.Context, name, group string) (operate.PartitionOffse
 // parseOffsets reads the offsets of a group from the text of a file. It also accepts a file that a
 // spreadsheet has saved, with another separator, and with a first line that names the columns.
 func parseOffsets(text []byte, group string) (operate.PartitionOffsets, error) {
-	if text = records.DecodeText(text); !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
+	if text = textfile.Decode(text); !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return nil, errors.New("it is not UTF-8: save it as UTF-8")
 	}
 	rows, err := records.OpenTable(text)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin"
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // supportedProperties are the client properties of Kafka that have an effect on all commands.
@@ -77,7 +78,7 @@ func readPreparedFile(c *cli.Context, name string, prepare func([]byte) []byte) 
 	if err != nil {
 		return nil, err
 	}
-	if !utf8.Valid(text) {
+	if !utf8.Valid(textfile.Decode(text)) {
 		fmt.Fprintf(c.App.ErrWriter, "kraftgo: %s is not UTF-8, and is read as Latin-1, as Kafka does it; save it as UTF-8 if that is wrong\n", name)
 	}
 	for _, key := range slices.Sorted(maps.Keys(out)) {

@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // newInput opens the input of 'kraftgo produce', and returns a reader with the options that the
@@ -53,7 +54,7 @@ func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 	}
 	text, isEncoded := in, encodedValue.isWanted(c)
 	if syntax == "json" || syntax != "csv" && isEncoded {
-		text = records.NewTextReader(in)
+		text = textfile.NewReader(in)
 	}
 	r = &input{Reader: records.NewReader(text, limit), isFile: isFile(in)}
 	r.mayHaveKeys = syntax == "json" || slices.ContainsFunc([]string{"key", "key-separator", "key-column"}, c.IsSet)

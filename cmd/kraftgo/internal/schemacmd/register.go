@@ -10,7 +10,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/compatibility"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
@@ -19,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/registries"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 // This file reads schemas from files, and has the commands register and check.
@@ -75,7 +75,7 @@ func readSchemaText(c *cli.Context, name string, format schema.Format) (s subjec
 	if len(text) > maxSchemaFileBytes {
 		return s, fmt.Errorf("%s has more than %d MiB, which is too much for a schema", schemaFileName(name), maxSchemaFileBytes>>20)
 	}
-	switch s, err = subjects.FromFile(name, records.DecodeText(text), format); {
+	switch s, err = subjects.FromFile(name, textfile.Decode(text), format); {
 	case errors.Is(err, subjects.ErrUnknownType):
 		return s, fmt.Errorf("%s: %w; give --type avro, protobuf or json", schemaFileName(name), err)
 	case err != nil:

@@ -1,7 +1,6 @@
 package terminal
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -10,10 +9,11 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/term"
 
-	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/storage/base/textfile"
 )
 
 const maxPasswordFileBytes = 1 << 16
@@ -60,7 +60,7 @@ func ReadPasswordLine(r io.Reader) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}
-	line := strings.TrimSuffix(string(records.DecodeText(text)), "\n")
+	line := strings.TrimSuffix(string(textfile.Decode(text)), "\n")
 	return strings.TrimSuffix(line, "\r"), nil
 }
 
@@ -69,33 +69,37 @@ func ReadPasswordLine(r io.Reader) (string, error) {
 // of the cluster for whom the password is. If a signal comes meanwhile, askPassword returns an
 // error of type interruption.
 func askPassword(terminal *os.File, prompt io.Writer, user string) (string, error) {
-	// A signal must not end the process before showTyping was called. Otherwise the terminal would
+	// A signal must not end the process before the terminal is restored. Otherwise it would
 	// still hide what is typed after the process has ended.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, exit.EndSignals()...)
 	defer signal.Stop(signals)
-	showTyping, err := hideTyping(terminal)
+	fd := int(terminal.Fd())
+	state, err := term.MakeRaw(fd)
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}
-	defer showTyping()
+	defer term.Restore(fd, state) //nolint:errcheck // the terminal may be closed by now
 
 	type answer struct {
 		line string
 		err  error
 	}
-	answers, in := make(chan answer, 1), bufio.NewReader(terminal)
+	answers := make(chan answer, 1)
+	lines := term.NewTerminal(struct {
+		io.Reader
+		io.Writer
+	}{terminal, prompt}, "")
 	ask := func(question string) (string, error) {
-		fmt.Fprint(prompt, question)
-		defer fmt.Fprintln(prompt)
 		go func() { // after a signal it ends with the process
-			line, err := in.ReadString('\n')
-			answers <- answer{strings.TrimRight(line, "\r\n"), err}
+			line, err := lines.ReadPassword(question)
+			answers <- answer{line, err}
 		}()
 		select {
 		case a := <-answers:
-			if a.err != nil {
-				return "", errors.New("no password was typed, and nothing was changed")
+			if a.err != nil { // Ctrl-C or Ctrl-D
+				fmt.Fprint(prompt, "\r\n")
+				return "", exit.Interrupted(errors.New("no password was typed, and nothing was changed"))
 			}
 			return a.line, nil
 		case s := <-signals:

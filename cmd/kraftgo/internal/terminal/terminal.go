@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/term"
 )
 
 // Is reports whether a stream is a terminal. It is not enough that the stream is a
@@ -14,7 +15,7 @@ func Is(stream any) bool {
 		stream = queued.Unwrap()
 	}
 	f, ok := stream.(*os.File)
-	return ok && isTerminalFile(f)
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // IsTypedByHand reports whether a user has typed this command at a terminal, and can answer a

@@ -1,5 +1,0 @@
-package terminal
-
-import "golang.org/x/sys/unix"
-
-const readTerminalState, writeTerminalState = unix.TCGETS, unix.TCSETS
