@@ -30,7 +30,7 @@ type Config struct {
 	// AdminPassword is the password that the administrator gets when a secure cluster is founded; "":
 	// a random one. If it is given, every start writes admin.properties with it.
 	AdminPassword string
-	// Authority is [Token.Authority], for a node that joins a secure cluster. With RequireSecure, it
+	// Authority is [datadir.Token.Authority], for a node that joins a secure cluster. With RequireSecure, it
 	// is also the authority of a new cluster, and replaces that of a node that starts again.
 	Authority []byte
 	// ClusterID is the id that a new cluster gets, and that the cluster of any other node must have;

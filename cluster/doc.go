@@ -29,9 +29,9 @@
 //   - the directory is a copy from the node's last run: nothing shows that, so every node that starts
 //     is treated as one. Its vote and its logs are compared with those of the nodes that can be reached;
 //   - a majority of the voters is lost for good: an operator re-creates the quorum from the
-//     directory of a remaining node ([OpenRecovery]). This begins a new history of the metadata. In
+//     directory of a remaining node ([datadir.OpenRecovery]). This begins a new history of the metadata. In
 //     every handshake, nodes compare the histories of their metadata. A node of an older history is
-//     refused, and stops. It takes part again after [Follow];
+//     refused, and stops. It takes part again after [datadir.Follow];
 //   - a listener for other nodes can be reached from beyond this machine, and there is no secret:
 //     Start returns an error;
 //   - a port is taken: Start returns an error if a setting asks for the port, or an earlier start

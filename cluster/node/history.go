@@ -6,7 +6,7 @@ import (
 )
 
 // The functions in this file are for nodes whose metadata is of another history. A recovery (see
-// cluster.OpenRecovery) begins a new history of the metadata. Some nodes may still have metadata of the
+// datadir.OpenRecovery) begins a new history of the metadata. Some nodes may still have metadata of the
 // previous history.
 
 // refuseOtherHistory is called when another node has a different history of the metadata. It

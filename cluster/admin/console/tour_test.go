@@ -19,8 +19,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
@@ -328,7 +328,7 @@ func TestShownCommandsDoTheSame(t *testing.T) {
 	dir := buildCommand(t)
 	w := startWorld(t, 3, true, withBackup(t, nil))
 	w.addUser(leastUser)
-	properties, err := os.ReadFile(filepath.Join(w.nodes[0].Dir(), cluster.AdminProperties))
+	properties, err := os.ReadFile(filepath.Join(w.nodes[0].Dir(), datadir.AdminPropertiesName))
 	w.check(err)
 	login := strings.NewReplacer(`"admin"`, `"`+leastUser+`"`, w.password, userPassword, "SHA-512", "SHA-256").Replace(string(properties))
 	w.check(os.WriteFile(filepath.Join(dir, "client.properties"), []byte(login), 0o600))

@@ -72,12 +72,12 @@ func startWorld(t *testing.T, brokers int, isSecure bool, settings map[string]st
 	w.options = []kgo.Opt{kgo.SeedBrokers(first.Client())}
 	var secret, authority []byte
 	if isSecure {
-		properties, err := os.ReadFile(filepath.Join(first.Dir(), cluster.AdminProperties))
+		properties, err := os.ReadFile(filepath.Join(first.Dir(), datadir.AdminPropertiesName))
 		w.check(err)
 		w.password = regexp.MustCompile(`password\\?="([^"]+)"`).FindStringSubmatch(string(properties))[1]
 		authority, err = datadir.Authority(first.Dir())
 		w.check(err)
-		secret, err = cluster.ReadSecret(filepath.Join(first.Dir(), datadir.SecretName))
+		secret, err = datadir.ReadSecret(filepath.Join(first.Dir(), datadir.SecretName))
 		w.check(err)
 		a, err := tlskeys.ReadAuthority(authority, nil)
 		w.check(err)

@@ -16,17 +16,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
 // recoverQuorum recovers the quorum from the data directory of a stopped node, and returns the name
 // of the recovery. Before that, it calls check with the report of what the directory has.
-func recoverQuorum(t *testing.T, dir string, check func(cluster.RecoveryReport)) string {
+func recoverQuorum(t *testing.T, dir string, check func(datadir.RecoveryReport)) string {
 	t.Helper()
-	r, err := cluster.OpenRecovery(dir)
+	r, err := datadir.OpenRecovery(dir, calls.Inquire)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +53,7 @@ func recoverQuorum(t *testing.T, dir string, check func(cluster.RecoveryReport))
 func wantRecoveryError(t *testing.T, dir string, texts ...string) {
 	t.Helper()
 	before, _ := os.ReadFile(filepath.Join(dir, "meta.json"))
-	r, err := cluster.OpenRecovery(dir)
+	r, err := datadir.OpenRecovery(dir, calls.Inquire)
 	if err == nil {
 		_, err = r.Report(t.Context())
 		if closeErr := r.Close(); closeErr != nil {
@@ -80,13 +82,13 @@ func TestAClusterThatLostItsQuorumIsRecovered(t *testing.T) {
 	remaining := nodes[2]
 	// While the other two run, the quorum is not lost.
 	remaining.Stop()
-	wantRecoveryError(t, remaining.Dir(), cluster.ErrQuorumLives.Error(), "in touch with it", "kraftgo start --data")
+	wantRecoveryError(t, remaining.Dir(), datadir.ErrQuorumLives.Error(), "in touch with it", "kraftgo start --data")
 	nodetest.Resume(t, remaining)
 	for _, n := range nodes {
 		n.Stop()
 	}
-	recovery := recoverQuorum(t, remaining.Dir(), func(r cluster.RecoveryReport) {
-		if r.Broker != 3 || !r.Voter || len(r.Others) != 2 || !r.Others[0].Voter || r.Others[1].State != cluster.PeerSilent || r.Topics < 1 || r.Index == 0 || r.Damage != nil || time.Since(r.Written) > time.Hour {
+	recovery := recoverQuorum(t, remaining.Dir(), func(r datadir.RecoveryReport) {
+		if r.Broker != 3 || !r.Voter || len(r.Others) != 2 || !r.Others[0].Voter || r.Others[1].State != datadir.PeerSilent || r.Topics < 1 || r.Index == 0 || r.Damage != nil || time.Since(r.Written) > time.Hour {
 			t.Errorf("the report is %+v; want broker 3, a voter, with metadata of the last hour, and two other nodes that do not respond", r)
 		}
 	})
@@ -118,10 +120,10 @@ func TestAClusterThatLostItsQuorumIsRecovered(t *testing.T) {
 	both.Wait()
 	for _, n := range nodes[:2] {
 		n.Stop()
-		if _, err := cluster.Follow(t.Context(), n.Dir(), recovery, false); err != nil {
+		if _, err := datadir.Follow(t.Context(), n.Dir(), recovery, false, calls.Inquire); err != nil {
 			t.Fatal(err)
 		}
-		_, err := cluster.Follow(t.Context(), n.Dir(), recovery, false)
+		_, err := datadir.Follow(t.Context(), n.Dir(), recovery, false, calls.Inquire)
 		nodetest.WantError(t, err, "is of recovery "+recovery+" already", "kraftgo start --data")
 		nodetest.Resume(t, n)
 	}
@@ -164,14 +166,14 @@ func TestANodeThatNeverVotedIsRecovered(t *testing.T) {
 	for _, n := range append(nodes, other) {
 		n.Stop()
 	}
-	recovery := recoverQuorum(t, remaining.Dir(), func(r cluster.RecoveryReport) {
+	recovery := recoverQuorum(t, remaining.Dir(), func(r datadir.RecoveryReport) {
 		if r.Broker != 4 || r.Voter || len(r.Others) != 4 || r.Partitions < 4 {
 			t.Errorf("the report is %+v; want broker 4, no voter, and 4 other nodes", r)
 		}
 	})
 	nodetest.Resume(t, remaining)
 	nodetest.WantError(t, other.Resume(), "--follow "+recovery)
-	if _, err := cluster.Follow(t.Context(), other.Dir(), recovery, false); err != nil {
+	if _, err := datadir.Follow(t.Context(), other.Dir(), recovery, false, calls.Inquire); err != nil {
 		t.Fatal(err)
 	}
 	nodetest.Resume(t, other)
@@ -211,17 +213,17 @@ func TestARecoveryGetsTheVotersFromAVoter(t *testing.T) {
 	for _, n := range nodes[:2] {
 		n.Stop()
 	}
-	r, err := cluster.OpenRecovery(neverVoted.Dir())
+	r, err := datadir.OpenRecovery(neverVoted.Dir(), calls.Inquire)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	var report cluster.RecoveryReport
+	var report datadir.RecoveryReport
 	wait.Until(t, "the recovery is possible, since the last voter has no leader any more", func() bool {
 		report, err = r.Report(t.Context())
 		return err == nil
 	})
-	if report.Voter || len(report.Others) != 3 || slices.ContainsFunc(report.Others, func(p cluster.RecoveryPeer) bool { return !p.Voter }) || report.Others[2].State != cluster.PeerAnswers {
+	if report.Voter || len(report.Others) != 3 || slices.ContainsFunc(report.Others, func(p datadir.RecoveryPeer) bool { return !p.Voter }) || report.Others[2].State != datadir.PeerAnswers {
 		t.Errorf("the report is %+v; want three other voters, of which the last one responds", report)
 	}
 }
@@ -235,25 +237,25 @@ func TestWrongRecoveriesAreRefused(t *testing.T) {
 		a := kraftgotest.Start(t, nil)
 		a.Join(nil)
 		dir := nodetest.CopyDirectory(t, a.Dir())
-		r, err := cluster.OpenRecovery(dir)
+		r, err := datadir.OpenRecovery(dir, calls.Inquire)
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = r.Report(t.Context())
 		nodetest.WantError(t, errors.Join(err, r.Close()), "data directory "+dir+" is a copy: broker 1 runs from the directory that it was copied from", "Remove the copy")
-		_, err = cluster.Follow(t.Context(), dir, "1-AAAAAAAAAAAAAAAAAAAAAA", true)
+		_, err = datadir.Follow(t.Context(), dir, "1-AAAAAAAAAAAAAAAAAAAAAA", true, calls.Inquire)
 		nodetest.WantError(t, err, "Remove the copy")
 	})
 	a := kraftgotest.Start(t, nil)
 	b := a.Join(nil)
 	dir := a.Dir()
 	wantRecoveryError(t, dir, "in use by another kraftgo process")
-	_, err := cluster.Follow(t.Context(), dir, "1-AAAAAAAAAAAAAAAAAAAAAA", true)
+	_, err := datadir.Follow(t.Context(), dir, "1-AAAAAAAAAAAAAAAAAAAAAA", true, calls.Inquire)
 	nodetest.WantError(t, err, "in use by another kraftgo process")
 	b.Stop()
-	wantRecoveryError(t, b.Dir(), cluster.ErrQuorumLives.Error(), "broker 1 at", "in touch with it", "kraftgo start --data")
+	wantRecoveryError(t, b.Dir(), datadir.ErrQuorumLives.Error(), "broker 1 at", "in touch with it", "kraftgo start --data")
 	a.Stop()
-	wantRecoveryError(t, dir, cluster.ErrQuorumLives.Error(), "its only voter", "kraftgo start --data "+dir)
+	wantRecoveryError(t, dir, datadir.ErrQuorumLives.Error(), "its only voter", "kraftgo start --data "+dir)
 	wantRecoveryError(t, t.TempDir(), "holds no node")
 	wantRecoveryError(t, filepath.Join(t.TempDir(), "none"), "holds no node")
 	for _, c := range []struct {
@@ -277,13 +279,13 @@ func TestWrongRecoveriesAreRefused(t *testing.T) {
 		wantRecoveryError(t, d, c.wantTexts...)
 	}
 	for recovery, says := range map[string]string{"": "which recovery?", "abc": "want a number", "1-short": "recovery"} {
-		_, err := cluster.Follow(t.Context(), nodetest.CopyDirectory(t, dir), recovery, true)
+		_, err := datadir.Follow(t.Context(), nodetest.CopyDirectory(t, dir), recovery, true, calls.Inquire)
 		nodetest.WantError(t, err, says)
 	}
 
 	// If a recovery was interrupted, the node does not start. The recovery can be run again.
 	d := nodetest.CopyDirectory(t, b.Dir())
-	name := recoverQuorum(t, d, func(cluster.RecoveryReport) {})
+	name := recoverQuorum(t, d, func(datadir.RecoveryReport) {})
 	if !strings.HasPrefix(name, "1-") {
 		t.Errorf("the first recovery is named %q, want generation 1", name)
 	}
@@ -296,11 +298,11 @@ func TestWrongRecoveriesAreRefused(t *testing.T) {
 	if err := os.Rename(filepath.Join(d, "metadata"), filepath.Join(d, "metadata.before-recovery-2")); err != nil {
 		t.Fatal(err)
 	}
-	_, err = cluster.Follow(t.Context(), d, "1-AAAAAAAAAAAAAAAAAAAAAA", true)
+	_, err = datadir.Follow(t.Context(), d, "1-AAAAAAAAAAAAAAAAAAAAAA", true, calls.Inquire)
 	nodetest.WantError(t, err, "came after 1-AAAAAAAAAAAAAAAAAAAAAA")
 	// With the name of the first recovery in meta.json, the node can start again.
 	nodetest.EditMetaJSON(t, d, func(m map[string]any) { m["recovery"] = name })
-	wantRecoveryError(t, d, cluster.ErrQuorumLives.Error(), "its only voter")
+	wantRecoveryError(t, d, datadir.ErrQuorumLives.Error(), "its only voter")
 	n, err := cluster.Start(nodetest.Context(t), cluster.Config{Data: d, Settings: nodetest.LoopbackSettings()})
 	if err != nil {
 		t.Fatal(err)
@@ -310,7 +312,7 @@ func TestWrongRecoveriesAreRefused(t *testing.T) {
 	// Two recoveries from the same metadata have different names, and their nodes form two
 	// clusters.
 	other := nodetest.CopyDirectory(t, b.Dir())
-	second := recoverQuorum(t, other, func(cluster.RecoveryReport) {})
+	second := recoverQuorum(t, other, func(datadir.RecoveryReport) {})
 	for _, x := range []string{d, other} {
 		n, err := cluster.Start(nodetest.Context(t), cluster.Config{Data: x, Settings: nodetest.LoopbackSettings()})
 		if err != nil {
@@ -340,16 +342,16 @@ func TestAMistypedRecoveryStopsNoNode(t *testing.T) {
 	// With certain=true (the option --yes), the operator has no doubt about the name. That does not
 	// override this refusal.
 	for _, certain := range []bool{false, true} {
-		_, err := cluster.Follow(t.Context(), misledNode.Dir(), invented, certain)
-		nodetest.WantError(t, err, cluster.ErrQuorumLives.Error(), "in touch with it", "kraftgo start --data")
+		_, err := datadir.Follow(t.Context(), misledNode.Dir(), invented, certain, calls.Inquire)
+		nodetest.WantError(t, err, datadir.ErrQuorumLives.Error(), "in touch with it", "kraftgo start --data")
 	}
-	nodetest.WantError(t, cluster.Undo(misledNode.Dir()), "nothing to undo")
+	nodetest.WantError(t, datadir.Undo(misledNode.Dir()), "nothing to undo")
 	for _, n := range nodes[:2] {
 		n.Stop()
 	}
-	_, err := cluster.Follow(t.Context(), misledNode.Dir(), invented, false)
-	nodetest.WantError(t, err, cluster.ErrUnheard.Error(), "--yes")
-	kept, err := cluster.Follow(t.Context(), misledNode.Dir(), invented, true)
+	_, err := datadir.Follow(t.Context(), misledNode.Dir(), invented, false, calls.Inquire)
+	nodetest.WantError(t, err, datadir.ErrUnheard.Error(), "--yes")
+	kept, err := datadir.Follow(t.Context(), misledNode.Dir(), invented, true, calls.Inquire)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -384,12 +386,12 @@ func TestAMistypedRecoveryStopsNoNode(t *testing.T) {
 		default:
 		}
 	}
-	if err := cluster.Undo(misledNode.Dir()); err != nil {
+	if err := datadir.Undo(misledNode.Dir()); err != nil {
 		t.Fatal(err)
 	}
 	nodetest.Resume(t, misledNode)
 	wait.Until(t, "the node votes again", func() bool { return len(nodetest.Voters(t, misledNode)) == 3 })
-	nodetest.WantError(t, cluster.Undo(nodes[0].Dir()), "in use")
+	nodetest.WantError(t, datadir.Undo(nodes[0].Dir()), "in use")
 }
 
 // A node that is set to follow a recovery keeps its old metadata under another name. The node may
@@ -404,11 +406,11 @@ func TestOldMetadataIsNeverRemoved(t *testing.T) {
 	b.Stop()
 	dir := b.Dir()
 	for _, invented := range []string{"1-AAAAAAAAAAAAAAAAAAAAAA", "1-BAAAAAAAAAAAAAAAAAAAAA", "2-AAAAAAAAAAAAAAAAAAAAAA"} {
-		if _, err := cluster.Follow(t.Context(), dir, invented, true); err != nil {
+		if _, err := datadir.Follow(t.Context(), dir, invented, true, calls.Inquire); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := cluster.Undo(dir); err != nil {
+	if err := datadir.Undo(dir); err != nil {
 		t.Fatal(err)
 	}
 	for i, name := range []string{"metadata.before-recovery-1", "metadata.before-recovery-1.1"} {
@@ -421,7 +423,7 @@ func TestOldMetadataIsNeverRemoved(t *testing.T) {
 	}
 	// The recovery moves the old metadata to metadata.before-recovery-1. So it first renames the
 	// directory that has this name, with the first free number at the end.
-	recoverQuorum(t, dir, func(r cluster.RecoveryReport) {
+	recoverQuorum(t, dir, func(r datadir.RecoveryReport) {
 		if r.Topics != 1 || r.Recovery != "" {
 			t.Errorf("the report is %+v; want one topic, and no earlier recovery", r)
 		}
@@ -442,7 +444,7 @@ func TestANewcomerJoinsTheRecoveredCluster(t *testing.T) {
 	b := a.Join(nil)
 	a.Stop()
 	b.Stop()
-	recovery := recoverQuorum(t, b.Dir(), func(cluster.RecoveryReport) {})
+	recovery := recoverQuorum(t, b.Dir(), func(datadir.RecoveryReport) {})
 	nodetest.Resume(t, b)
 	c := b.Join(nil)
 	if got := c.Node().Address(); got.Broker != 3 {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
@@ -31,7 +32,7 @@ func TestWrongNodesAreRefused(t *testing.T) {
 	b := a.Join(nil)
 	other := kraftgotest.Start(t, nil)
 	withSecret := kraftgotest.Start(t, nil, func(c *cluster.Config) { c.Secret = []byte("all nodes know this secret") })
-	token, err := cluster.ReadToken(a.Dir(), nil)
+	token, err := datadir.MakeToken(a.Dir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,11 +128,11 @@ func TestWrongNodesAreRefused(t *testing.T) {
 	})
 	t.Run("a damaged token", func(t *testing.T) {
 		for _, s := range []string{"", "kraftgo1.", token.String()[:40], "x" + token.String()} {
-			if _, err := cluster.ParseToken(s); err == nil || !strings.Contains(err.Error(), "token") {
+			if _, err := datadir.ParseToken(s); err == nil || !strings.Contains(err.Error(), "token") {
 				t.Errorf("parse the token %q: got error %v, want one that names the token", s, err)
 			}
 		}
-		if got, err := cluster.ParseToken(token.String()); err != nil || got.Cluster != token.Cluster || len(got.Seeds) == 0 {
+		if got, err := datadir.ParseToken(token.String()); err != nil || got.Cluster != token.Cluster || len(got.Seeds) == 0 {
 			t.Errorf("parse the token: got %+v, %v; want cluster %s and its seeds", got, err, token.Cluster)
 		}
 	})
@@ -184,7 +185,7 @@ func TestSecretFiles(t *testing.T) {
 	// wantReadError checks that the file is refused with a text in the error.
 	wantReadError := func(want string) {
 		t.Helper()
-		if _, err := cluster.ReadSecret(name); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := datadir.ReadSecret(name); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got error %v, want one with %q", err, want)
 		}
 	}
@@ -194,7 +195,7 @@ func TestSecretFiles(t *testing.T) {
 	write("long enough to be a secret\n", 0o644)
 	wantReadError("chmod o-rwx")
 	write("long enough to be a secret\n", 0o600)
-	if s, err := cluster.ReadSecret(name); err != nil || string(s) != "long enough to be a secret" {
+	if s, err := datadir.ReadSecret(name); err != nil || string(s) != "long enough to be a secret" {
 		t.Fatalf("got secret %q, %v; want the line of the file", s, err)
 	}
 }

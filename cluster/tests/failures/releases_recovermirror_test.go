@@ -9,10 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -55,7 +56,7 @@ func TestARecoveryLosesAMirrorAndItsLevel(t *testing.T) {
 
 	check(nil, os.RemoveAll(filepath.Join(data, "metadata")))
 	check(nil, os.Rename(saved, filepath.Join(data, "metadata")))
-	r, err := cluster.OpenRecovery(data)
+	r, err := datadir.OpenRecovery(data, calls.Inquire)
 	check(r, err)
 	_, _, err = r.Run()
 	check(nil, err)

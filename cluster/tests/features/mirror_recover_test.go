@@ -5,9 +5,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -23,7 +24,7 @@ func (s *mirrorSite) saveMetadata() (recoverQuorum func()) {
 		node.Stop()
 		s.check(os.RemoveAll(dir))
 		s.check(os.CopyFS(dir, os.DirFS(saved)))
-		r, err := cluster.OpenRecovery(node.Dir())
+		r, err := datadir.OpenRecovery(node.Dir(), calls.Inquire)
 		s.check(err)
 		_, _, err = r.Run()
 		s.check(err)

@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 )
 
 // A recovery of the metadata loses a partition. One that is added later has its number, and other records.
@@ -30,7 +31,7 @@ func TestStateOfALostPartitionIsForgotten(t *testing.T) {
 	s.node.Stop()
 	s.check(os.RemoveAll(metadata))
 	s.check(os.Rename(saved, metadata))
-	r, err := cluster.OpenRecovery(s.node.Dir())
+	r, err := datadir.OpenRecovery(s.node.Dir(), calls.Inquire)
 	s.check(err)
 	_, _, err = r.Run()
 	s.check(err)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -40,7 +41,7 @@ func TestASecureCluster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	first := startSecureNode(t, cluster.Config{Data: dir, Found: true, Secure: true})
-	token, err := cluster.ReadToken(dir, nil)
+	token, err := datadir.MakeToken(dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +49,7 @@ func TestASecureCluster(t *testing.T) {
 	join.Data = t.TempDir()
 	second := startSecureNode(t, join)
 
-	name := filepath.Join(dir, cluster.AdminProperties)
+	name := filepath.Join(dir, datadir.AdminPropertiesName)
 	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
@@ -58,7 +58,7 @@ func TestASecureClusterIsRestored(t *testing.T) {
 	b, data, alice := commandtest.NewBackup(t), t.TempDir(), filepath.Join(t.TempDir(), "alice")
 	commandtest.ReadReady(t, sh.Start(t, b.Node("init", data, "--secure", "--bucket", b.Dir, "--set", "log.retention.hours=9000")...))
 	as := func(data string, args ...string) []string {
-		return append(args, "--command-config", filepath.Join(data, cluster.AdminProperties))
+		return append(args, "--command-config", filepath.Join(data, datadir.AdminPropertiesName))
 	}
 	sh.Must(t, "", as(data, "topic", "create", "orders", "--partitions", "1")...)
 	sh.Must(t, "", as(data, "topic", "create", "scratch", "--partitions", "1", "--config", "backup.enable=false")...)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
@@ -227,13 +227,13 @@ func TestTheBucketNeedsAlterOnTheCluster(t *testing.T) {
 	b, data, alice := commandtest.NewBackup(t), t.TempDir(), filepath.Join(t.TempDir(), "alice")
 	commandtest.ReadReady(t, sh.Start(t, b.Node("init", data, "--secure", "--bucket", b.Dir)...))
 	admin := func(args ...string) {
-		sh.Must(t, "", append(args, "--command-config", filepath.Join(data, cluster.AdminProperties))...)
+		sh.Must(t, "", append(args, "--command-config", filepath.Join(data, datadir.AdminPropertiesName))...)
 	}
 	admin("topic", "create", "orders", "salaries")
 	admin("user", "add", "alice", "--generate", "--out", alice)
 	admin("acl", "grant", "alice", "all", "topic", "orders")
 	admin("acl", "grant", "alice", "describe", "cluster")
-	awaitPoint(t, sh, "--command-config", filepath.Join(data, cluster.AdminProperties))
+	awaitPoint(t, sh, "--command-config", filepath.Join(data, datadir.AdminPropertiesName))
 	admin("topic", "delete", "orders", "salaries")
 	for _, args := range [][]string{{"topic", "undelete", "orders"}, {"topic", "restore", "salaries", "--as", "orders"}, {"topic", "undelete", "orders", "--cancel"}, {"bucket", "mark", "m"}, {"bucket", "unmark", "m"}} {
 		if _, notes, code := sh.Run("", append(args, "--command-config", alice)...); code != 2 || !strings.Contains(notes, "grant alice alter cluster") {

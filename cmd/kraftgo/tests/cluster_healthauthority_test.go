@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -26,6 +27,6 @@ func TestHealthNamesTheCAThatExpires(t *testing.T) {
 		c.Secure, c.RequireSecure, c.Authority = true, true, tlskeys.JoinPEM(key, authority.CertificatePEM())
 	})
 	sh := commandtest.NewShell(t)
-	sh.Setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(node.Dir(), cluster.AdminProperties))
+	sh.Setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(node.Dir(), datadir.AdminPropertiesName))
 	sh.WaitForOutput(t, "the cluster's CA expires then", "cluster", "health")
 }

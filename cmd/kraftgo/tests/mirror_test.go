@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
@@ -210,9 +211,9 @@ func TestAMirrorOfASecureCluster(t *testing.T) {
 	secure := func(c *cluster.Config) { c.Secure = true }
 	source, target := kraftgotest.Start(t, nil, secure), kraftgotest.Start(t, nil, secure)
 	sh.Setenv("KRAFTGO_BOOTSTRAP_SERVER", target.Client())
-	sh.Setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(target.Dir(), cluster.AdminProperties))
+	sh.Setenv("KRAFTGO_COMMAND_CONFIG", filepath.Join(target.Dir(), datadir.AdminPropertiesName))
 	atSource := func(stdin, line string) {
-		sh.Must(t, stdin, append(strings.Fields(line), "-b", source.Client(), "--command-config", filepath.Join(source.Dir(), cluster.AdminProperties))...)
+		sh.Must(t, stdin, append(strings.Fields(line), "-b", source.Client(), "--command-config", filepath.Join(source.Dir(), datadir.AdminPropertiesName))...)
 	}
 	login := filepath.Join(t.TempDir(), "mirror.properties")
 	atSource("", "topic create orders --partitions 1")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cmd/internal/kafkaimage"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
@@ -74,7 +74,7 @@ func FormatDirectory(c *cli.Context, settingsFile string, format kafkaimage.Form
 	if _, exists, err := readIfThere(filepath.Join(dir, kafkaimage.FormatFile)); exists || err != nil {
 		return dir, false, err
 	}
-	if holdsNode, err := cluster.HoldsNode(dir); holdsNode || err != nil {
+	if holdsNode, err := datadir.HoldsNode(dir); holdsNode || err != nil {
 		return dir, false, err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {

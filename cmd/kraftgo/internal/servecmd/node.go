@@ -20,6 +20,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/bucketcmd"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
@@ -207,7 +208,7 @@ func configOf(c *cli.Context, settings map[string]string) (cluster.Config, error
 	if c.Command.Name == "run" && conf.Data != "" {
 		// The node may have joined with the token at an earlier start. Then the token is not read
 		// again, since the directory has what the token says, and perhaps a newer secret.
-		if hasJoined, err := cluster.HoldsNode(conf.Data); err != nil || hasJoined {
+		if hasJoined, err := datadir.HoldsNode(conf.Data); err != nil || hasJoined {
 			return conf, err
 		}
 	}
@@ -555,12 +556,12 @@ func printFounded(w io.Writer, a cluster.Address, dir string, secure, isPassword
 	}
 	clusterFlag := "-b " + escape.Word(a.Client)
 	if secure {
-		clusterFlag = "--command-config " + escape.Word(filepath.Join(dir, cluster.AdminProperties))
+		clusterFlag = "--command-config " + escape.Word(filepath.Join(dir, datadir.AdminPropertiesName))
 		advice := ": keep it, since it is nowhere else"
 		if isPasswordGiven {
 			advice = ""
 		}
-		fmt.Fprintf(w, "  first login       %s%s\n", filepath.Join(absolutePath(dir), cluster.AdminProperties), advice)
+		fmt.Fprintf(w, "  first login       %s%s\n", filepath.Join(absolutePath(dir), datadir.AdminPropertiesName), advice)
 	}
 	fmt.Fprintf(w, "\nNext, in another terminal:\n  kraftgo topic create orders --partitions 6 %[1]s\n  echo hello | kraftgo produce orders %[1]s\n  kraftgo consume orders --from start %[1]s\n\n", clusterFlag)
 	if secure {

@@ -9,7 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
+	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
@@ -52,7 +53,7 @@ func recoverNode(c *cli.Context) error {
 	case c.Bool("undo") && (c.IsSet("follow") || c.Bool("yes")):
 		return errors.New("--undo takes neither --follow nor --yes")
 	case c.Bool("undo"):
-		if err := cluster.Undo(dir); err != nil {
+		if err := datadir.Undo(dir); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.App.ErrWriter, "The node has its metadata back, and follows no recovery any more.\nNext:\n  kraftgo start --data %s\n", escape.Word(dir))
@@ -60,7 +61,7 @@ func recoverNode(c *cli.Context) error {
 	case c.IsSet("follow"):
 		return followRecovery(c, dir)
 	}
-	r, err := cluster.OpenRecovery(dir)
+	r, err := datadir.OpenRecovery(dir, calls.Inquire)
 	if err != nil {
 		return err
 	}
@@ -86,7 +87,7 @@ func recoverNode(c *cli.Context) error {
 }
 
 // printRecoveryReport prints from which metadata a recovery would begin, and what may be lost.
-func printRecoveryReport(c *cli.Context, r cluster.RecoveryReport) {
+func printRecoveryReport(c *cli.Context, r datadir.RecoveryReport) {
 	w := c.App.ErrWriter
 	role := "not known to have been a voter"
 	if r.Voter {
@@ -124,7 +125,7 @@ The recovered cluster refuses a node that still has its old metadata. Such a nod
 
 // followRecovery makes a node take part in a recovered cluster, and give up its own metadata.
 func followRecovery(c *cli.Context, dir string) error {
-	kept, err := cluster.Follow(c.Context, dir, c.String("follow"), c.Bool("yes"))
+	kept, err := datadir.Follow(c.Context, dir, c.String("follow"), c.Bool("yes"), calls.Inquire)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
@@ -36,7 +36,7 @@ func TestRunFoundsASecureClusterAndJoinsIt(t *testing.T) {
 	sh := commandtest.NewShell(t)
 	first, second := filepath.Join(t.TempDir(), "n1"), filepath.Join(t.TempDir(), "n2")
 	founder, ready := startService(t, sh, "--data", first, "--expect", "1", "--secure")
-	login := filepath.Join(first, cluster.AdminProperties)
+	login := filepath.Join(first, datadir.AdminPropertiesName)
 	sh.Must(t, "", "topic", "create", "orders", "--command-config", login)
 
 	tokenFile := commandtest.WriteFile(t, sh.Must(t, "", "cluster", "token", "--data", first))

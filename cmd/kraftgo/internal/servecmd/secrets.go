@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/terminal"
@@ -30,7 +31,7 @@ func readGivenSecrets(c *cli.Context, conf *cluster.Config) (err error) {
 		}
 	}
 	if name := s["cluster.secret.file"]; name != "" {
-		if conf.Secret, err = cluster.ReadSecret(name); err != nil {
+		if conf.Secret, err = datadir.ReadSecret(name); err != nil {
 			return err
 		}
 		warnIfReadableByAll(conf.Log, name)

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
@@ -94,7 +94,7 @@ func TestNodesFoundASecureClusterFromSecrets(t *testing.T) {
 		}
 		id = ready["cluster"]
 		sh.Must(t, "", "acl", "list", "-b", ready["client"], "--command-config", login)
-		sh.Must(t, "", "topic", "list", "--command-config", filepath.Join(dirs[i], cluster.AdminProperties))
+		sh.Must(t, "", "topic", "list", "--command-config", filepath.Join(dirs[i], datadir.AdminPropertiesName))
 		if log := nodes[i].Errs.String(); strings.Contains(log, givenSecret) || strings.Contains(log, "given\"") || strings.Contains(log, `given\"`) {
 			t.Errorf("the log has a secret, want none:\n%s", log)
 		}
@@ -158,7 +158,7 @@ func TestSecureClusterWithAKeyDirectory(t *testing.T) {
 	commandtest.ReadReady(t, sh.Start(t, secureRun(first, gossip, "--expect", "1", keyFlag)...))
 	member := sh.Start(t, secureRun(second, "127.0.0.1:0", "--seed", gossip, keyFlag)...)
 	commandtest.ReadReady(t, member)
-	sh.Must(t, "", "acl", "list", "--command-config", filepath.Join(second, cluster.AdminProperties))
+	sh.Must(t, "", "acl", "list", "--command-config", filepath.Join(second, datadir.AdminPropertiesName))
 	member.Signal(t, syscall.SIGTERM)
 	member.WaitForExit(t, 0)
 	ready := commandtest.ReadReady(t, sh.Start(t, "start", "--data", second, keyFlag, "--client", "127.0.0.1:0", "--internal", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--admin", "127.0.0.1:0"))

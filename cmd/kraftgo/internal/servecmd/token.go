@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sys/unix"
 
-	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -42,19 +42,19 @@ func tokenFlags() []cli.Flag {
 
 // readToken returns the token with which a node joins a cluster, from a flag or
 // [environ.TokenVariable]. It returns nil if none was given.
-func readToken(c *cli.Context) (*cluster.Token, error) {
+func readToken(c *cli.Context) (*datadir.Token, error) {
 	text, name := c.String("token"), c.String("token-file")
-	var t cluster.Token
+	var t datadir.Token
 	var err error
 	switch {
 	case text != "" && name != "":
 		return nil, errors.New("--token and --token-file: give one")
 	case name != "":
-		t, err = cluster.ReadTokenFile(name)
+		t, err = datadir.ReadTokenFile(name)
 	case text != "":
-		t, err = cluster.ParseToken(text)
+		t, err = datadir.ParseToken(text)
 	case (c.Command.Name == "join" || c.Command.Name == "run") && environ.Of(c).Variables.Get(environ.TokenVariable) != "":
-		t, err = cluster.ParseToken(environ.Of(c).Variables.Get(environ.TokenVariable))
+		t, err = datadir.ParseToken(environ.Of(c).Variables.Get(environ.TokenVariable))
 	default:
 		return nil, nil
 	}
@@ -121,7 +121,7 @@ func clusterToken(c *cli.Context) error {
 	if err := config.Lookup(config.Broker, "cluster.seeds").Check(strings.Join(c.StringSlice("seed"), ",")); err != nil {
 		return fmt.Errorf("--seed: %w", err)
 	}
-	t, err := cluster.ReadToken(c.String("data"), c.StringSlice("seed"))
+	t, err := datadir.MakeToken(c.String("data"), c.StringSlice("seed"))
 	if err != nil {
 		return err
 	}

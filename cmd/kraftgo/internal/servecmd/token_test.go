@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster"
+	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -112,10 +113,10 @@ func TestAProcessDoesNotShowItsToken(t *testing.T) {
 // A token stays valid if an editor or Windows has added a byte-order mark or a line ending to it.
 func TestATokenFileMayHaveAByteOrderMarkAndBlanks(t *testing.T) {
 	t.Parallel()
-	want := cluster.Token{Cluster: "c", Seeds: []string{"127.0.0.1:1"}}
+	want := datadir.Token{Cluster: "c", Seeds: []string{"127.0.0.1:1"}}
 	line := want.String() + "\r\n"
 	for _, file := range []string{"\ufeff" + line, texttest.AsUTF16(line)} {
-		if got, err := cluster.ReadTokenFile(commandtest.WriteFile(t, file)); err != nil || got.String() != want.String() {
+		if got, err := datadir.ReadTokenFile(commandtest.WriteFile(t, file)); err != nil || got.String() != want.String() {
 			t.Errorf("the file %q gives the token %+v and the error %v, want %+v", file, got, err, want)
 		}
 	}
