@@ -7,8 +7,11 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // PositionKind says what a [Position] is relative to.
@@ -121,20 +124,42 @@ type OffsetReset struct {
 	Partitions []int32 // of the topics; nil: all
 }
 
+// ResetPlan is the effect of an [OffsetReset].
+type ResetPlan struct {
+	Changes []OffsetChange
+	// Unchanged has the chosen partitions for which Shift or FromGroup gives no offset.
+	Unchanged []TopicPartition
+}
+
+// DescribeUnchanged returns a sentence, without its full stop, that names the partitions in Unchanged. It returns
+// "" if there are none.
+func (p ResetPlan) DescribeUnchanged() string {
+	n := len(p.Unchanged)
+	if n == 0 {
+		return ""
+	}
+	names := make([]string, n)
+	for i, at := range p.Unchanged {
+		names[i] = at.String()
+	}
+	return fmt.Sprintf("%s %s, since there is no committed offset to start from: %s",
+		plural.Count(n, "partition"), plural.Pick(n, "is left as it is", "are left as they are"), strings.Join(names, ", "))
+}
+
 // PlanOffsetReset returns how a group's committed offsets change with a reset. An offset outside a
 // partition's log is replaced by the start or the end of the log, whichever is nearer.
 // PlanOffsetReset changes nothing: [Client.ResetOffsets] carries out the reset.
-func (c *Client) PlanOffsetReset(ctx context.Context, group string, r OffsetReset) ([]OffsetChange, error) {
+func (c *Client) PlanOffsetReset(ctx context.Context, group string, r OffsetReset) (ResetPlan, error) {
 	if err := c.checkPartitions(ctx, r.Topics, r.Partitions); err != nil {
-		return nil, err
+		return ResetPlan{}, err
 	}
 	committed, err := c.committedOffsets(ctx, group)
 	if err != nil {
-		return nil, err
+		return ResetPlan{}, err
 	}
 	offsets, err := c.findNewOffsets(ctx, group, r, committed)
 	if err != nil {
-		return nil, err
+		return ResetPlan{}, err
 	}
 	changes := newOffsetChanges(offsets.fitted, committed, r.Partitions)
 	for i := range changes {
@@ -143,13 +168,15 @@ func (c *Client) PlanOffsetReset(ctx context.Context, group string, r OffsetRese
 			o.Outside = &asked
 		}
 	}
-	return changes, nil
+	return ResetPlan{changes, offsets.unchanged}, nil
 }
 
 // resetTargets are the offsets of a reset.
 type resetTargets struct {
 	fitted PartitionOffsets // none is outside a partition's log
 	asked  PartitionOffsets // those from the fields FromGroup or Offsets of the reset, before they were fitted
+
+	unchanged []TopicPartition // as in ResetPlan
 }
 
 // checkPartitions returns an error if one of the topics does not exist, or lacks a partition.
@@ -231,7 +258,14 @@ func (c *Client) findNewOffsets(ctx context.Context, group string, r OffsetReset
 			}
 		}
 	}
-	out.fitted, err = c.fitOffsets(ctx, wanted, r.Partitions)
+	chosen, others, err := c.chooseWanted(ctx, wanted, r.Partitions)
+	if err != nil {
+		return out, err
+	}
+	if r.Offsets == nil { // a list of offsets chooses its partitions itself
+		out.unchanged = others
+	}
+	out.fitted, err = c.fitOffsets(ctx, wanted, chosen)
 	return out, err
 }
 
@@ -259,23 +293,31 @@ func addWithoutOverflow(a, b int64) int64 {
 	return max(a+b, 0)
 }
 
-// fitOffsets replaces each offset that is outside a partition's log by the start or the end of the
-// log, whichever is nearer. It is an error if a partition does not exist. If numbers is not empty, the
-// result has only those partitions.
-func (c *Client) fitOffsets(ctx context.Context, wanted PartitionOffsets, numbers []int32) (PartitionOffsets, error) {
+// chooseWanted returns the partitions that have a wanted offset, and the others of their topics. It is an
+// error if a partition does not exist. If numbers is not empty, the results have only those partitions.
+func (c *Client) chooseWanted(ctx context.Context, wanted PartitionOffsets, numbers []int32) (chosen kadm.TopicsSet, others []TopicPartition, err error) {
 	topics := slices.Sorted(maps.Keys(wanted))
 	for _, topic := range topics {
 		if err := c.checkPartitions(ctx, []string{topic}, slices.Sorted(maps.Keys(wanted[topic]))); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	chosen, err := c.choosePartitions(ctx, topics, func(at TopicPartition) bool {
+	chosen, err = c.choosePartitions(ctx, topics, func(at TopicPartition) bool {
+		if !amongPartitions(numbers)(at) {
+			return false
+		}
 		_, isWanted := wanted[at.Topic][at.Partition]
-		return isWanted && amongPartitions(numbers)(at)
+		if !isWanted {
+			others = append(others, at)
+		}
+		return isWanted
 	})
-	if err != nil {
-		return nil, err
-	}
+	return chosen, others, err
+}
+
+// fitOffsets returns the wanted offsets of the chosen partitions. It replaces one that is outside a partition's
+// log by the start or the end of the log, whichever is nearer.
+func (c *Client) fitOffsets(ctx context.Context, wanted PartitionOffsets, chosen kadm.TopicsSet) (PartitionOffsets, error) {
 	start, err := c.listChosenOffsets(ctx, timestampOfStart, chosen)
 	if err != nil {
 		return nil, err

@@ -54,7 +54,8 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	if topic := strings.TrimSpace(form.Get("topic")); topic != "" {
 		reset.Topics, topics = []string{topic}, flag("topic", topic)
 	}
-	changes, err := v.cluster.PlanOffsetReset(ctx, group, reset)
+	plan, err := v.cluster.PlanOffsetReset(ctx, group, reset)
+	changes := plan.Changes
 	if err == nil && len(changes) == 0 {
 		return nil, errors.New("no partition is chosen: check the partition, or name a topic")
 	}
@@ -78,6 +79,10 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 		summary: "The group's offsets will be replaced.", preview: t, button: "Reset offsets", confirm: group, Done: "The offsets of " + counted(len(changes), "partition") + " were reset.",
 		next: groupCell(group).URL, Command: v.command("group reset", []string{group}, append(flags, topics, target, "--yes")...),
 		apply: func(ctx context.Context) error { return v.cluster.ResetOffsets(ctx, group, changes) },
+	}
+	if unchanged := plan.DescribeUnchanged(); unchanged != "" {
+		c.notes = []string{unchanged + "."}
+		c.Done += " " + unchanged + "."
 	}
 	if isShare {
 		t.Columns[2].Name = "Start"

@@ -71,3 +71,14 @@ func TestOffsetsAreShiftedAndDeletedByTopic(t *testing.T) {
 	u.wantText(u.do(link, values("topic", "pay")), http.StatusUnprocessableEntity, "has no offsets")
 	w.wantCommitted("g", "ship", 3)
 }
+
+func TestAShiftNamesThePartitionsThatItLeavesOut(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 3, 1)
+	w.write("t", 2)
+	w.commit("g", "t", 2)
+	const want = "2 partitions are left as they are, since there is no committed offset to start from: t:1, t:2."
+	review := u.wantText(u.plan("reset?group=g", "shift", "-1"), http.StatusOK, want)
+	u.confirm(review, "g", http.StatusOK, want)
+}

@@ -52,3 +52,24 @@ func TestCommandsTakePartitionsInBothSpellings(t *testing.T) {
 	sh.Ends(t, 1, "", "group dead-letters g -p -1", "--partition -1: want a number")
 	sh.Ends(t, 1, "", "group resend g -p -1", "--partition -1: want a number")
 }
+
+func TestAResetNamesThePartitionsThatItLeavesOut(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Must(t, "", "topic", "create", "t", "u", "--partitions", "3")
+	sh.Ends(t, 0, "", "group reset g --topic t:1 --topic u:0 --to start --yes")
+	for line, want := range map[string]string{
+		"g --topic t --shift 1":                          "t:0, t:2",
+		"g --all-topics --shift 1 --yes --format json":   "t:0, t:2, u:1, u:2",
+		"h --from-group g --topic t:0,1 --topic u --yes": "t:0, u:1, u:2",
+		"g --topic t:1 --shift 1":                        "",
+		"g --from-file -":                                "",
+	} {
+		_, stderr, code := sh.Run("t,1,0\n", strings.Fields("group reset "+line)...)
+		_, named, _ := strings.Cut(stderr, "no committed offset to start from: ")
+		if named, _, _ = strings.Cut(named, "\n"); code != 0 || named != want {
+			t.Errorf("%s: exit %d, %q; want 0, and a note that names %q", line, code, stderr, want)
+		}
+	}
+}

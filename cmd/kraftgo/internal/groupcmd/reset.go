@@ -51,10 +51,11 @@ func groupReset(c *cli.Context) error {
 		if isShare {
 			apply, oldHead = s.Cluster.ResetShareOffsets, "START"
 		}
-		changes, err := planReset(s, groups[0], reset, choices)
+		plan, err := planReset(s, groups[0], reset, choices)
 		if err != nil {
 			return err
 		}
+		changes := plan.Changes
 		if noteNewGroup(c, s, groups[0], changes); isShare {
 			noteShareReset(c, s, groups[0], changes)
 		}
@@ -62,6 +63,9 @@ func groupReset(c *cli.Context) error {
 			if m.Outside != nil {
 				fmt.Fprintf(c.App.ErrWriter, "note: partition %d of %s has no offset %d, and gets the nearest one, %d\n", m.Partition, m.Topic, *m.Outside, m.New)
 			}
+		}
+		if unchanged := plan.DescribeUnchanged(); unchanged != "" {
+			output.PrintNote(c, "note: %s", unchanged)
 		}
 		if c.Bool("execute") {
 			if err := apply(s.Ctx, groups[0], changes); err != nil {
@@ -96,25 +100,29 @@ func checkReset(s *connection.Session, group string, changes []operate.OffsetCha
 }
 
 // planReset plans a reset of all its topics at once, unless they have partitions of their own.
-func planReset(s *connection.Session, group string, reset operate.OffsetReset, choices []cmdline.TopicChoice) ([]operate.OffsetChange, error) {
+func planReset(s *connection.Session, group string, reset operate.OffsetReset, choices []cmdline.TopicChoice) (operate.ResetPlan, error) {
 	if !slices.ContainsFunc(choices, func(t cmdline.TopicChoice) bool { return !slices.Equal(t.Partitions, reset.Partitions) }) {
 		return s.Cluster.PlanOffsetReset(s.Ctx, group, reset)
 	}
-	changes := []operate.OffsetChange{}
+	plan := operate.ResetPlan{Changes: []operate.OffsetChange{}}
 	for _, choice := range choices {
 		reset.Topics, reset.Partitions = []string{choice.Topic}, choice.Partitions
 		planned, err := s.Cluster.PlanOffsetReset(s.Ctx, group, reset)
 		if err != nil {
-			return nil, err
+			return plan, err
 		}
-		changes = append(changes, planned...)
+		plan.Changes = append(plan.Changes, planned.Changes...)
+		plan.Unchanged = append(plan.Unchanged, planned.Unchanged...)
 	}
 	// Two choices may have the same partition.
 	compare := func(a, b operate.OffsetChange) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	}
-	slices.SortStableFunc(changes, compare)
-	return slices.CompactFunc(changes, func(a, b operate.OffsetChange) bool { return compare(a, b) == 0 }), nil
+	slices.SortStableFunc(plan.Changes, compare)
+	plan.Changes = slices.CompactFunc(plan.Changes, func(a, b operate.OffsetChange) bool { return compare(a, b) == 0 })
+	slices.SortFunc(plan.Unchanged, operate.TopicPartition.Compare)
+	plan.Unchanged = slices.Compact(plan.Unchanged)
+	return plan, nil
 }
 
 // noteNewGroup says that a reset creates its group. That is how a new consumer gets its start, but

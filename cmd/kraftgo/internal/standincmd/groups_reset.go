@@ -103,10 +103,11 @@ func (g *groupsCall) reset() error {
 
 func (g *groupsCall) resetGroup(name string) (changes []operate.OffsetChange, err error) {
 	for _, reset := range g.resets {
-		planned, err := g.Cluster.PlanOffsetReset(g.Ctx, name, reset)
+		plan, err := g.Cluster.PlanOffsetReset(g.Ctx, name, reset)
 		if err != nil {
 			return nil, err
 		}
+		planned := plan.Changes
 		if reset.Topics == nil { // --all-topics means the partitions that have an offset
 			planned = slices.DeleteFunc(planned, func(c operate.OffsetChange) bool { return c.Committed == nil })
 		}
