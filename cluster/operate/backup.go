@@ -82,6 +82,18 @@ func (c *Client) RestoreTopic(ctx context.Context, name string, o backupstatus.T
 	return c.requestRestore(ctx, "restore topic "+name, backupstatus.Request{Action: backupstatus.ActionRestore, Name: name, ID: newTopicID(), TopicOptions: o})
 }
 
+// CheckUndelete returns the error with which [Client.UndeleteTopic] would be refused now, or nil.
+func (c *Client) CheckUndelete(ctx context.Context, name string, o backupstatus.TopicOptions) error {
+	_, err := c.requestBackup(ctx, "undelete topic "+name, backupstatus.Request{Action: backupstatus.ActionCheckUndelete, Name: name, TopicOptions: o})
+	return err
+}
+
+// CheckRestore returns the error with which [Client.RestoreTopic] would be refused now, or nil.
+func (c *Client) CheckRestore(ctx context.Context, name string, o backupstatus.TopicOptions) error {
+	_, err := c.requestBackup(ctx, "restore topic "+name, backupstatus.Request{Action: backupstatus.ActionCheckRestore, Name: name, TopicOptions: o})
+	return err
+}
+
 // TopicRestore returns the state of the restore with an id.
 func (c *Client) TopicRestore(ctx context.Context, id string) (backupstatus.TopicRestore, error) {
 	return c.requestRestore(ctx, "ask for a restore", backupstatus.Request{Action: backupstatus.ActionList, ID: id})

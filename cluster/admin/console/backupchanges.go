@@ -11,12 +11,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
-	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -85,31 +82,6 @@ func (s *session) findDeleted(ctx context.Context, topic, id string) (*backupsta
 	return nil, err
 }
 
-// checkFreeName returns an error if a restored topic cannot get a name, as far as the user can see. The controller checks that again.
-func (s *session) checkFreeName(ctx context.Context, name string) error {
-	if why := control.CheckTopicName(name); why != "" {
-		return errors.New("the topic's name is invalid: " + why)
-	}
-	if control.InternalTopic(name) {
-		return fmt.Errorf("the brokers keep the name %s for themselves: choose another name", name)
-	}
-	if _, err := s.topic(ctx, name); err == nil {
-		return fmt.Errorf("topic %s exists: choose another name", name)
-	}
-	_, restores, _ := s.cluster.BackupTopics(ctx, name) // empty after an error
-	if slices.ContainsFunc(restores, func(r backupstatus.TopicRestore) bool { return r.State == backupstatus.Running }) {
-		return fmt.Errorf("topic %s is being restored already: the Backup page shows how far that is", name)
-	}
-	// Only the controller knows all names with which this one collides. Its other objections are about a new topic.
-	if s.needOnCluster(ctx, kmsg.ACLOperationCreate) == nil {
-		answers, _ := s.admin.ValidateCreateTopics(ctx, 1, 1, nil, name) // empty after an error
-		if a := answers[name]; errors.Is(a.Err, kerr.InvalidTopicException) {
-			return operate.WrapAnswer("create topic "+name, a.Err, a.ErrMessage)
-		}
-	}
-	return nil
-}
-
 func undeleteFields(_ context.Context, v *visit) ([]field, error) {
 	return []field{{Name: "as", Label: "Another name", Example: v.param("topic"), Hint: "Leave this empty to give the topic its old name, which must be free."}}, nil
 }
@@ -136,7 +108,7 @@ func planUndelete(ctx context.Context, v *visit, form url.Values) (*change, erro
 	if d.State == backupstatus.Incomplete {
 		c.notes = []string{"The topic may lack its last records: a leader could not upload them after the deletion."}
 	}
-	return c, v.checkFreeName(ctx, name)
+	return c, v.cluster.CheckUndelete(ctx, d.Topic, o)
 }
 
 func restoreBegun(topic string) string {
@@ -210,7 +182,7 @@ func planRestore(ctx context.Context, v *visit, form url.Values) (*change, error
 			return err
 		},
 		basis: o.As, // the reviewed time is applied, also if it was given as a time ago
-	}, v.checkFreeName(ctx, o.As)
+	}, v.cluster.CheckRestore(ctx, topic, o)
 }
 
 func planCancelRestore(ctx context.Context, v *visit, _ url.Values) (*change, error) {

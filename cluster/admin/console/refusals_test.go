@@ -93,6 +93,8 @@ func TestAReviewRefusesNamesThatTheBackupWould(t *testing.T) {
 	u.refuses("mark", "the mark first exists", "name", "first")
 	u.refuses("mark", "is no name for a mark", "name", "two words")
 	u.refuses("restore?topic=t", "there is no mark second", "as", "copy", "point", "second")
+	w.createTopic("later", 1, 1)
+	u.refuses("restore?topic=later", `has no topic "later"`, "as", "copy", "point", "first")
 	_, err := w.admin.DeleteTopic(w.ctx, "t")
 	w.check(err)
 	undelete := strings.TrimPrefix(u.linkOf(action{kind: "undelete", page: "/backup"}), "/change/")

@@ -86,6 +86,8 @@ func (s *Service) change(ctx context.Context, q *backupstatus.Request, by Caller
 		by.Audit("mark requested", "mark", q.Name)
 		point, err := s.orderPoint(ctx, &order{mark: q.Name})
 		return backupstatus.Response{Mark: &backupstatus.Mark{Name: q.Name, Point: describePoint(point)}}, err
+	case backupstatus.ActionCheckUndelete, backupstatus.ActionCheckRestore:
+		return a, s.checkRestore(ctx, q)
 	case backupstatus.ActionUndelete, backupstatus.ActionRestore:
 		r, err := s.beginRestore(ctx, q, by)
 		if err != nil {

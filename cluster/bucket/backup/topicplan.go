@@ -156,6 +156,33 @@ func (s *Service) beginRestore(ctx context.Context, q *backupstatus.Request, by 
 	if r, err := readRestore(m, id.String()); r != nil || err != nil {
 		return r, err
 	}
+	r, err := s.planRestore(ctx, m, q, id)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.changeMetadata(ctx, func(m *metadata.Image) ([]metadata.Record, error) { return r.begin(s.Settings, m) }); err != nil {
+		return nil, err
+	}
+	by.Audit("restore of a topic begun", "topic", r.Name, "from", r.From, "point", r.Point.Number)
+	return r, nil
+}
+
+// checkRestore returns the error with which beginRestore would refuse a request, and begins nothing.
+func (s *Service) checkRestore(ctx context.Context, q *backupstatus.Request) error {
+	unusedID := wire.TopicID{15: 2} // the ids of topics are random
+	r, err := s.planRestore(ctx, s.Controller.Image(), q, unusedID)
+	if err != nil {
+		return err
+	}
+	if r.Point.Number == 0 { // the deleted topic is still being saved
+		return r.place(s.Settings, s.Controller.Image())
+	}
+	_, err = r.begin(s.Settings, s.Controller.Image())
+	return err
+}
+
+// planRestore returns the note for a new topic with an id.
+func (s *Service) planRestore(ctx context.Context, m *metadata.Image, q *backupstatus.Request, id wire.TopicID) (*topicRestore, error) {
 	r := &topicRestore{RestoredTopic: control.RestoredTopic{Name: cmp.Or(q.As, q.Name), ID: id}, From: q.Name, BeganAt: s.Now().UTC(), State: backupstatus.Running}
 	if err := checkNewName(m, r); err != nil {
 		return nil, err
@@ -170,12 +197,12 @@ func (s *Service) beginRestore(ctx context.Context, q *backupstatus.Request, by 
 	}
 	b = b.Retrying(bucket.Briefly)
 	var p *bucket.Point
-	if q.Action == backupstatus.ActionUndelete {
+	if q.Action == backupstatus.ActionUndelete || q.Action == backupstatus.ActionCheckUndelete {
 		p, err = s.findDeleted(ctx, b, q, r)
 	} else {
 		p, err = findInPoint(ctx, b, q, r)
 	}
-	if err == nil {
+	if err == nil && p != nil {
 		err = r.measure(ctx, b, p)
 	}
 	if err != nil {
@@ -189,10 +216,6 @@ func (s *Service) beginRestore(ctx context.Context, q *backupstatus.Request, by 
 	}
 	maps.Copy(r.Settings, q.Settings)
 	maps.DeleteFunc(r.Changed, func(name, _ string) bool { _, ok := q.Settings[name]; return ok })
-	if err := s.changeMetadata(ctx, func(m *metadata.Image) ([]metadata.Record, error) { return r.begin(s.Settings, m) }); err != nil {
-		return nil, err
-	}
-	by.Audit("restore of a topic begun", "topic", r.Name, "from", r.From, "point", r.Point.Number)
 	return r, nil
 }
 
@@ -232,16 +255,26 @@ func (r *topicRestore) begin(s control.Settings, m *metadata.Image) ([]metadata.
 	case r.Before.Number < last.Horizon.Number || r.Before.Number >= r.Point.Number:
 		r.Before = bucket.PointName{}
 	}
-	if refusal := control.PlaceRestoredTopic(m, s, &r.RestoredTopic, r.Outcome.Partitions, bucket.NewID()); refusal != nil {
-		return nil, errors.New(refusal.Message)
+	if err := r.place(s, m); err != nil {
+		return nil, err
 	}
 	return append(writeNote(m, r.resource(), noteKey, r), control.Reserve(r.Name, r.ID)), nil
 }
 
+// place checks the name and the settings of the new topic, and assigns its replicas.
+func (r *topicRestore) place(s control.Settings, m *metadata.Image) error {
+	if refusal := control.PlaceRestoredTopic(m, s, &r.RestoredTopic, r.Outcome.Partitions, bucket.NewID()); refusal != nil {
+		return errors.New(refusal.Message)
+	}
+	return nil
+}
+
 // findDeleted fills in what the note of a deletion has, and returns the point with the topic's last rows.
+// A mere check does not order that point, and gets nil if there is none yet.
 func (s *Service) findDeleted(ctx context.Context, b *bucket.Bucket, q *backupstatus.Request, r *topicRestore) (*bucket.Point, error) {
 	d, err := chooseDeleted(s.Controller.Image(), q)
-	if err == nil && d.Point.Number == 0 {
+	isCheck := q.Action == backupstatus.ActionCheckUndelete
+	if err == nil && d.Point.Number == 0 && !isCheck {
 		if _, err = s.orderPoint(ctx, &order{}); err != nil {
 			return nil, fmt.Errorf("the bucket does not have the last records of topic %s yet: %w", q.Name, err)
 		}
@@ -250,7 +283,7 @@ func (s *Service) findDeleted(ctx context.Context, b *bucket.Bucket, q *backupst
 	if err != nil {
 		return nil, err
 	}
-	if d.Point.Number == 0 {
+	if d.Point.Number == 0 && !isCheck {
 		return nil, fmt.Errorf("the bucket does not have the last records of topic %s or of the coordinators yet, since a leader could not upload them: 'kraftgo bucket status' has the reason. "+
 			"Try again: the backup waits for them until %s. A restart of that leader loses them",
 			q.Name, d.At.Add(savingLimit).Format(time.RFC3339))
@@ -258,6 +291,9 @@ func (s *Service) findDeleted(ctx context.Context, b *bucket.Bucket, q *backupst
 	r.FromID, r.Settings, r.Replicas, r.Outcome.Partitions = d.ID, portableSettings(d.Settings), d.Replicas, d.Partitions
 	r.IsStale = d.IsStale
 	r.HasGroups, r.IsDeleted, r.IsNameReused, r.Before, r.IsIncomplete = true, true, d.IsNameReused, d.Before, !d.IsComplete
+	if d.Point.Number == 0 {
+		return nil, nil
+	}
 	return s.readCommittedPoint(ctx, b, d.Point)
 }
 

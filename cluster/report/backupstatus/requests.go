@@ -15,6 +15,11 @@ const (
 	ActionUndelete Action = "undelete"
 	ActionRestore  Action = "restore"
 	ActionCancel   Action = "cancel"
+
+	// These only return the refusal of ActionUndelete or ActionRestore. They are no flag of those, which a
+	// controller without them would ignore.
+	ActionCheckUndelete Action = "check-undelete"
+	ActionCheckRestore  Action = "check-restore"
 )
 
 // Request is a request to the controller about the backup.

@@ -303,3 +303,25 @@ func TestLostObjectsAreFoundAndUploadedAgain(t *testing.T) {
 		})
 	}
 }
+
+func TestTheDryRunOfARestoreRefusesWhatTheRestoreDoes(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	startBackedUp(t, sh, commandtest.NewBackup(t), 1)
+	for _, line := range []string{"bucket mark early", "topic create t gone", "bucket mark late", "topic delete gone"} {
+		sh.Ends(t, 0, "", line)
+	}
+	for line, reason := range map[string]string{
+		"topic restore t --point early --as copy":          `has no topic "t"`,
+		"topic restore t --as copy --config retention.x=1": "retention.x",
+		"topic undelete gone --as t":                       "topic t exists",
+		"topic undelete other":                             "no such deleted topic",
+	} {
+		sh.Fails(t, 2, reason, strings.Fields(line+" --dry-run")...)
+		sh.Fails(t, 2, reason, strings.Fields(line)...)
+	}
+	sh.Ends(t, 1, "", "topic restore t --cancel --dry-run", "give only one")
+	sh.Ends(t, 0, "", "topic restore t --point late --as copy --dry-run", "would restore topic copy")
+	sh.Ends(t, 0, "", "topic undelete gone --dry-run", "would restore topic gone")
+	sh.Ends(t, 0, "", "topic create copy gone") // their names are neither taken nor reserved
+}

@@ -33,6 +33,7 @@ func restoreTopicFlags(own ...cli.Flag) []cli.Flag {
 		&cli.BoolFlag{Name: "skip-damage", Usage: "skip records that the backup has lost, and list them"},
 		&cli.BoolFlag{Name: "no-wait", Usage: "return once the restore has started; 'kraftgo bucket status' shows its progress"},
 		&cli.BoolFlag{Name: "cancel", Usage: "cancel the restore that would create the topic with this name"},
+		&cli.BoolFlag{Name: "dry-run", Usage: "only check that the restore can begin"},
 		output.FormatFlag())...)
 }
 
@@ -43,10 +44,10 @@ func UndeleteCommand() *cli.Command {
 		Description: cmdline.Example("  kraftgo topic undelete orders") + "\n\nWithout a name, the command lists the topics that can be restored.",
 		Flags:       restoreTopicFlags(&cli.StringFlag{Name: "id", Usage: "of several deleted topics with the name, take the one with this `ID`"}),
 		Action: exit.EndOnSignal(func(c *cli.Context) error {
-			if c.NArg() == 0 && !slices.ContainsFunc([]string{"as", "id", "config", "cancel", "skip-damage"}, c.IsSet) {
+			if c.NArg() == 0 && !slices.ContainsFunc([]string{"as", "id", "config", "cancel", "skip-damage", "dry-run"}, c.IsSet) {
 				return listDeleted(c)
 			}
-			return bringTopicBack(c, (*operate.Client).UndeleteTopic)
+			return bringTopicBack(c, (*operate.Client).CheckUndelete, (*operate.Client).UndeleteTopic)
 		}),
 	}
 }
@@ -57,8 +58,10 @@ func RestoreTopicCommand() *cli.Command {
 		Name: "restore", Usage: "create a topic from a restore point of the backup", UsageText: "kraftgo topic restore NAME [flags]",
 		Description: cmdline.Example("  kraftgo topic restore orders --at -2h --as orders-then") +
 			"\n\nA copy under another name keeps its records forever. Under its own name, which must be free, the topic also gets the offsets that groups had.",
-		Flags:  restoreTopicFlags(PointFlags()...),
-		Action: exit.EndOnSignal(func(c *cli.Context) error { return bringTopicBack(c, (*operate.Client).RestoreTopic) }),
+		Flags: restoreTopicFlags(PointFlags()...),
+		Action: exit.EndOnSignal(func(c *cli.Context) error {
+			return bringTopicBack(c, (*operate.Client).CheckRestore, (*operate.Client).RestoreTopic)
+		}),
 	}
 }
 
@@ -89,7 +92,12 @@ func listDeleted(c *cli.Context) error {
 	})
 }
 
-func bringTopicBack(c *cli.Context, begin func(*operate.Client, context.Context, string, backupstatus.TopicOptions) (backupstatus.TopicRestore, error)) error {
+func bringTopicBack(c *cli.Context, check func(*operate.Client, context.Context, string, backupstatus.TopicOptions) error,
+	begin func(*operate.Client, context.Context, string, backupstatus.TopicOptions) (backupstatus.TopicRestore, error),
+) error {
+	if c.Bool("dry-run") && c.Bool("cancel") {
+		return errors.New("--dry-run changes nothing, and --cancel does: give only one of them")
+	}
 	names, err := cmdline.ReadNames(c, "topic", 1, 1)
 	settings, settingsErr := cmdline.ReadSettings(c, "config")
 	at, atErr := ReadPointTime(c)
@@ -110,6 +118,13 @@ func bringTopicBack(c *cli.Context, begin func(*operate.Client, context.Context,
 		}
 		if err := s.Cluster.CheckUnits(s.Ctx, operate.Resource{Type: kmsg.ConfigResourceTypeTopic}, settings...); err != nil {
 			return err
+		}
+		if c.Bool("dry-run") {
+			if err := check(s.Cluster, s.Ctx, names[0], o); err != nil {
+				return err
+			}
+			name := cmp.Or(o.As, names[0])
+			return output.PrintResult(c, map[string]string{"wouldRestore": name}, "would restore topic %s; nothing was changed", name)
 		}
 		r, err := begin(s.Cluster, s.Ctx, names[0], o)
 		if err == nil && !c.Bool("no-wait") {
