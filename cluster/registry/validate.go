@@ -62,6 +62,8 @@ type Batch struct {
 	MaxRecordBytes int
 	// ErrorsLeft is as in [batch.Options].
 	ErrorsLeft *int
+	// IsTrial says that the batch is not going to be appended. Its invalid records are neither counted nor logged.
+	IsTrial bool
 	// Client is the request. It is used only for a log line, and before a wait for the leader.
 	Client interface {
 		Caller() auth.Caller
@@ -87,7 +89,7 @@ func (s *Service) Validate(b Batch) *batch.Refusal {
 			err = fmt.Errorf("that takes longer than %v; send smaller batches, or simplify the schema", batchTimeout)
 		}
 		if err != nil && !b.Rules.Refuses() {
-			s.opts.CountInvalid(b.Topic, "unchecked", int(b.Records.Count()))
+			v.count("unchecked", int(b.Records.Count()))
 			return nil
 		} else if err != nil {
 			return &batch.Refusal{Code: wire.ErrInvalidRecord, ByLog: true, Message: fmt.Sprintf("The records for topic %s cannot be validated: %v", b.Topic, err)}
@@ -308,7 +310,7 @@ func (v *validator) note(errs [2]error) {
 
 func (v *validator) result() *batch.Refusal {
 	if v.refused > 0 {
-		v.s.opts.CountInvalid(v.Topic, "refused", v.refused)
+		v.count("refused", v.refused)
 		v.log("records refused by the validation of schemas", v.refused, v.errors[0].Message)
 		refusal := &batch.Refusal{Code: wire.ErrInvalidRecord, ByLog: true, Message: fmt.Sprintf("Topic %s validates its records, and refuses %d of this batch. %s", v.Topic, v.refused, v.errors[0].Message)}
 		refusal.Records = v.errors[:min(len(v.errors), *v.ErrorsLeft)]
@@ -316,11 +318,11 @@ func (v *validator) result() *batch.Refusal {
 		return refusal
 	}
 	if v.counted > 0 {
-		v.s.opts.CountInvalid(v.Topic, "counted", v.counted)
+		v.count("counted", v.counted)
 		v.log("records would be refused by the validation of schemas", v.counted, v.firstCounted)
 	}
 	if v.unchecked > 0 {
-		v.s.opts.CountInvalid(v.Topic, "unchecked", v.unchecked)
+		v.count("unchecked", v.unchecked)
 	}
 	if v.unchecked > 0 && v.firstUnchecked != "" {
 		v.log("records accepted without a complete validation", v.unchecked, v.firstUnchecked)
@@ -328,8 +330,17 @@ func (v *validator) result() *batch.Refusal {
 	return nil
 }
 
+func (v *validator) count(outcome string, records int) {
+	if !v.IsTrial {
+		v.s.opts.CountInvalid(v.Topic, outcome, records)
+	}
+}
+
 // log names a producer of invalid records, unless that was done a short time ago.
 func (v *validator) log(what string, records int, reason string) {
+	if v.IsTrial {
+		return
+	}
 	caller, state, now := v.Client.Caller(), &v.s.verdicts, v.s.now()
 	caller.ClientID = caller.ClientID[:min(len(caller.ClientID), 255)]
 	key := fmt.Sprint(what, v.Topic, caller)

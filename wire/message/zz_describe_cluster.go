@@ -14,7 +14,8 @@ import "github.com/kraftgo/kraftgo/wire"
 // of the last hour as JSON, and LargestLag names the group of the last lag in it. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
 // Registry has a request to the schema registry (method, a space, URL, a line feed, body), and its response
 // (HTTP status, a space, body). The response has nothing else then. The same holds for Clients, which has a
-// query for the broker's clients and its report, as JSON.
+// query for the broker's clients and its report, as JSON, and for CheckRecord, which has a record and why the
+// validation of its topic would refuse it.
 type DescribeClusterRequest struct {
 	IncludeClusterAuthorizedOperations bool
 	EndpointType                       int8   // v1+, default 1
@@ -23,6 +24,7 @@ type DescribeClusterRequest struct {
 	WithNotes                          bool   // tag 10001
 	Registry                           string // tag 10002
 	Clients                            string // tag 10003
+	CheckRecord                        string // tag 10005
 }
 
 // APIKey returns KeyDescribeCluster.
@@ -77,6 +79,8 @@ func (m *DescribeClusterRequest) decodeTags(r *wire.Reader, version int16) {
 			m.Registry = r.String(true)
 		case t.Tag == 10003:
 			m.Clients = r.String(true)
+		case t.Tag == 10005:
+			m.CheckRecord = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -113,6 +117,11 @@ func (m *DescribeClusterRequest) Size(version int16) int {
 		size += wire.SizeString(m.Clients, true)
 		n += wire.SizeTag(10003, size)
 	}
+	if m.CheckRecord != "" {
+		size := 0
+		size += wire.SizeString(m.CheckRecord, true)
+		n += wire.SizeTag(10005, size)
+	}
 	return n
 }
 
@@ -143,6 +152,9 @@ func (m *DescribeClusterRequest) appendTags(b []byte, version int16) []byte {
 	if m.Clients != "" {
 		tags++
 	}
+	if m.CheckRecord != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.WithHistory {
 		size := 0
@@ -168,6 +180,12 @@ func (m *DescribeClusterRequest) appendTags(b []byte, version int16) []byte {
 		b = wire.AppendTag(b, 10003, size)
 		b = wire.AppendString(b, m.Clients, true)
 	}
+	if m.CheckRecord != "" {
+		size := 0
+		size += wire.SizeString(m.CheckRecord, true)
+		b = wire.AppendTag(b, 10005, size)
+		b = wire.AppendString(b, m.CheckRecord, true)
+	}
 	return b
 }
 
@@ -186,6 +204,7 @@ type DescribeClusterResponse struct {
 	Registry                    string // tag 10002
 	Clients                     string // tag 10003
 	LargestLag                  string // tag 10004
+	CheckRecord                 string // tag 10005
 }
 
 // DescribeClusterResponseBroker is a part of [DescribeClusterResponse].
@@ -263,6 +282,8 @@ func (m *DescribeClusterResponse) decodeTags(r *wire.Reader, version int16) {
 			m.Clients = r.String(true)
 		case t.Tag == 10004:
 			m.LargestLag = r.String(true)
+		case t.Tag == 10005:
+			m.CheckRecord = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -307,6 +328,11 @@ func (m *DescribeClusterResponse) Size(version int16) int {
 		size += wire.SizeString(m.LargestLag, true)
 		n += wire.SizeTag(10004, size)
 	}
+	if m.CheckRecord != "" {
+		size := 0
+		size += wire.SizeString(m.CheckRecord, true)
+		n += wire.SizeTag(10005, size)
+	}
 	return n
 }
 
@@ -346,6 +372,9 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 	if m.LargestLag != "" {
 		tags++
 	}
+	if m.CheckRecord != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.History != "" {
 		size := 0
@@ -376,6 +405,12 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 		size += wire.SizeString(m.LargestLag, true)
 		b = wire.AppendTag(b, 10004, size)
 		b = wire.AppendString(b, m.LargestLag, true)
+	}
+	if m.CheckRecord != "" {
+		size := 0
+		size += wire.SizeString(m.CheckRecord, true)
+		b = wire.AppendTag(b, 10005, size)
+		b = wire.AppendString(b, m.CheckRecord, true)
 	}
 	return b
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/scan"
-	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -94,6 +93,9 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record, flags []string) 
 	if err := v.checkWrite(ctx, r); err != nil {
 		return nil, err
 	}
+	if err := v.cluster.CheckSchemas(ctx, t, r); err != nil {
+		return nil, err
+	}
 	c := &change{summary: "This record will be written to " + r.Topic + ".", preview: newTable("", "Key", "Value", "Headers", "Partition"), button: "Write"}
 	key, value, partition := newSnippet(r.Key, 120), newSnippet(r.Value, 300), "by the key"
 	if r.Partition >= 0 {
@@ -132,13 +134,6 @@ func (s *session) checkWrite(ctx context.Context, r *kgo.Record) error {
 	})
 	if isCompacted && r.Key == nil {
 		return fmt.Errorf("topic %s is compacted (cleanup.policy=compact), so each record needs a key", r.Topic)
-	}
-	for _, p := range []recordPart{keyPart, valuePart} {
-		_, level := validationOf(ownSettings(settings), p.name)
-		id, guid := p.withSchemaHeader(r).SchemaID()
-		if validationEffects[level] != "" && !strings.HasPrefix(level, "count-") && *p.of(r) != nil && id == 0 && guid == "" {
-			return fmt.Errorf("topic %s validates its records. The %s is not valid: %w. Encode it with the topic's schema", r.Topic, p.name, schema.ErrNoID)
-		}
 	}
 	return producing.FindLimit(ctx, s.kafka, r.Topic).Check("the record", r)
 }

@@ -37,8 +37,16 @@ func TestAReviewRefusesWhatTheTopicWould(t *testing.T) {
 	u.refuses("send-again?topic=compacted&partition=0&offset=0", "does not begin with the id of a schema", "target", "validated")
 	u.confirm(u.plan("produce?topic=validated", "value", `{"cents":1}`, "valueas", "schema"), "", http.StatusOK, "was written")
 	u.confirm(u.plan("produce?topic=counted", "value", "text"), "", http.StatusOK, "was written")
-	// Only the broker checks the schema that bytes name.
-	u.confirm(u.plan("produce?topic=validated", "value", "00 00 00 00 63 02", "valueas", "hex"), "", http.StatusUnprocessableEntity, "The value of record 0 is not valid")
+	w.register("other-value", subjects.Schema{Text: `"int"`})
+	u.refuses("produce?topic=validated", "the registry has no schema 99", "value", "00 00 00 00 63 02", "valueas", "hex")
+	u.refuses("produce?topic=validated", `its schema 2 is no version of the subject "validated-value"`, "value", "00 00 00 00 02 02", "valueas", "hex")
+	u.refuses("produce?topic=validated", "it does not fit schema 1", "value", "00 00 00 00 01 ff", "valueas", "hex")
+	if end := w.offset(operate.AtEnd, "validated"); end != 1 {
+		t.Errorf("the topic ends at %d, want only the confirmed record", end)
+	}
+	if metrics := w.newUser("http://"+w.nodes[0].Admin()).do("/metrics", nil); metrics.status != http.StatusOK || len(metrics.find(`(.*"refused".*"validated".*|.*"validated".*"refused".*)`)) > 0 {
+		t.Errorf("the metrics have status %d, want 200, and no refused record after mere reviews", metrics.status)
+	}
 }
 
 func TestAReviewRefusesWhatMembersBlock(t *testing.T) {
@@ -65,6 +73,10 @@ func TestAReviewRefusesWhatTheUserMayNotDo(t *testing.T) {
 	u := w.logIn("reader", userPassword)
 	u.refuses("trim?topic=t", "acl grant reader delete topic t", "until", "end")
 	u.refuses("produce?topic=t", "acl grant reader produce topic t", "value", "v")
+	// The broker's verdict on a record's schema is only for producers.
+	w.createTopic("validated", 1, 1, "schema.validation.value=full")
+	w.grant("reader", "read topic validated")
+	u.refuses("produce?topic=validated", "acl grant reader produce topic validated", "value", "v")
 	u.refuses("set-quota", "acl grant reader alter-configs cluster", "user", "reader", "fetch", "1MB")
 	w.grant("reader", "delete topic t")
 	u.plan("trim?topic=t", "until", "end")

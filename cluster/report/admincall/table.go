@@ -40,6 +40,9 @@ var (
 
 	// Clients asks a broker for its clients.
 	Clients = call[clientreport.Query, clientreport.Report](field(10_003, "Clients", clusterRequest), field(10_003, "Clients", clusterResponse))
+
+	// CheckRecord asks a partition's leader why it would refuse a record for its schemas; "": it would not.
+	CheckRecord = call[TrialRecord, string](field(10_005, "CheckRecord", clusterRequest), field(10_005, "CheckRecord", clusterResponse))
 )
 
 // The calls that the controller serves. One that only describes is in ListPartitionReassignments,

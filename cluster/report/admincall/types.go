@@ -53,6 +53,13 @@ type SharePartition struct {
 	Holders []share.Holding `json:"holders,omitempty"`
 }
 
+// TrialRecord is a record that is only validated, and not written.
+type TrialRecord struct {
+	Topic     string         `json:"topic"`
+	Partition wire.Partition `json:"partition"`
+	Batch     []byte         `json:"batch"` // uncompressed, with only that record
+}
+
 // QueueAction is what an operator does to a record of a share group.
 type QueueAction string
 

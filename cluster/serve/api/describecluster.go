@@ -25,6 +25,9 @@ var describeClusterHandler = handle(message.KeyDescribeCluster, func(b *Broker, 
 	case m.Clients != "" && b.Clients != nil:
 		b.reportClients(r, m.Clients, a)
 		return a
+	case m.CheckRecord != "":
+		a.CheckRecord, a.ErrorCode = b.checkRecord(r, m.CheckRecord)
+		return a
 	case m.EndpointType == endpointControllers:
 		a.ErrorCode, a.ErrorMessage = wire.ErrMismatchedEndpointType, textOrNil("The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
 		return a

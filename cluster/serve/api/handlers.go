@@ -76,7 +76,7 @@ var handlers = []*handler{
 	needsCluster(auth.Alter, servedByController(alterUserScramCredentialsHandler)),
 	needsCluster(auth.Describe, servedByController(describeQuorumHandler)),
 	needsCluster(auth.Alter, servedByController(updateFeaturesHandler)),
-	needs(describeClusterHandler, need{auth.Describe, auth.Cluster}, need{auth.Describe, auth.Group}, need{auth.Describe, auth.Topic}),
+	needs(describeClusterHandler, need{auth.Describe, auth.Cluster}, need{auth.Describe, auth.Group}, need{auth.Describe, auth.Topic}, need{auth.Write, auth.Topic}),
 	needsCluster(auth.Alter, servedByController(unregisterBrokerHandler)),
 	needs(longResponse(describeProducersHandler), need{auth.Read, auth.Topic}),
 	openToAll(getTelemetrySubscriptionsHandler),

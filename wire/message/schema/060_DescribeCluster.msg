@@ -6,7 +6,8 @@
 # of the last hour as JSON, and LargestLag names the group of the last lag in it. If it has WithNotes, Notes has the controller's notes about brokers as JSON.
 # Registry has a request to the schema registry (method, a space, URL, a line feed, body), and its response
 # (HTTP status, a space, body). The response has nothing else then. The same holds for Clients, which has a
-# query for the broker's clients and its report, as JSON.
+# query for the broker's clients and its report, as JSON, and for CheckRecord, which has a record and why the
+# validation of its topic would refuse it.
 api 60 DescribeCluster 0-2 flexible 0+
 
 request
@@ -17,6 +18,7 @@ request
   WithNotes                           bool  0+ tag 10001
   Registry                            string  0+ tag 10002
   Clients                             string  0+ tag 10003
+  CheckRecord                         string  0+ tag 10005
 
 response
   ThrottleTimeMs               int32
@@ -37,3 +39,4 @@ response
   Registry                     string    0+ tag 10002
   Clients                      string    0+ tag 10003
   LargestLag                   string    0+ tag 10004
+  CheckRecord                  string    0+ tag 10005
