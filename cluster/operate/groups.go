@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/report/admincall"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/replication/share"
 )
@@ -48,9 +49,16 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 }
 
 // listGroups is Groups without the number of members.
-func (c *Client) listGroups(ctx context.Context) (_ []Group, failure error) {
+func (c *Client) listGroups(ctx context.Context) ([]Group, error) { return c.listReaders(ctx, "") }
+
+// listReaders is listGroups, but brokers may leave out the groups without an offset in a topic, unless that is "".
+func (c *Client) listReaders(ctx context.Context, topic string) (_ []Group, failure error) {
+	request := kmsg.NewPtrListGroupsRequest()
+	if topic != "" {
+		admincall.WithOffsetsIn.Set(&request.UnknownTags, topic)
+	}
 	out := []Group{}
-	for _, shard := range c.kafka.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+	for _, shard := range c.kafka.RequestSharded(ctx, request) {
 		response, _ := shard.Resp.(*kmsg.ListGroupsResponse)
 		err := shard.Err
 		if err == nil {

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/storage/base/escape"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // TrimStep is a partition whose first records are deleted.
@@ -59,6 +62,39 @@ func (c *Client) PlanTrim(ctx context.Context, topic string, until Position, par
 		}
 	}
 	return out, nil
+}
+
+// TrimWarnings names the groups that have not read all records which the steps of one topic delete. It covers the
+// groups that have an offset in the topic, and that this client may describe.
+func (c *Client) TrimWarnings(ctx context.Context, steps []TrimStep) (warnings []string) {
+	newStarts := map[TopicPartition]int64{}
+	for _, s := range steps {
+		if s.New > s.Start {
+			newStarts[TopicPartition{s.Topic, s.Partition}] = s.New
+		}
+	}
+	if len(newStarts) == 0 {
+		return nil
+	}
+	losesRecords := func(p GroupPartition) bool {
+		newStart, isTrimmed := newStarts[p.at()]
+		return isTrimmed && (p.Committed == nil || *p.Committed < newStart)
+	}
+	groups, err := c.listReaders(ctx, steps[0].Topic)
+	var names []string
+	for _, g := range c.readGroups(ctx, groups, func(Group) bool { return false }) {
+		err = cmp.Or(err, g.offsetsErr)
+		if slices.ContainsFunc(g.Offsets, losesRecords) {
+			names = append(names, escape.Name(g.Group))
+		}
+	}
+	if n := len(names); n > 0 {
+		warnings = append(warnings, fmt.Sprintf("%s %s not yet read all of these records: %s", plural.Count(n, "group"), plural.Pick(n, "has", "have"), FormatNames(names)))
+	}
+	if err != nil {
+		warnings = append(warnings, "it is not known whether all groups have read these records: "+err.Error())
+	}
+	return warnings
 }
 
 // checkTrimmable returns why the brokers delete no records of a topic. It returns nil if this client

@@ -102,3 +102,13 @@ func TestTrafficNeedsNoNewReview(t *testing.T) {
 	apply(u.plan("delete-offsets?group=g", "topic", "t"), "g", "were deleted")
 	apply(u.plan("delete-topic?topic=t"), "t", "was deleted")
 }
+
+func TestTheReviewOfATrimNamesTheGroupsThatLoseRecords(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 1, 1)
+	w.write("t", 3)
+	w.commit("behind", "t", 1)
+	w.commit("done", "t", 2)
+	u.wantText(u.plan("trim?topic=t", "until", "offset:2"), http.StatusOK, "1 group has not yet read all of these records: behind.")
+}

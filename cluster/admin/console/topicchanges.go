@@ -260,9 +260,16 @@ func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	if sum == 0 {
 		return &change{summary: "No record is before that position."}, err
 	}
+	// A coordinator that is down must not hold up a trim.
+	limited, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	var notes []string
+	for _, warning := range v.cluster.TrimWarnings(limited, steps) {
+		notes = append(notes, "Warning: "+warning+".")
+	}
 	return &change{
 		summary: "The records at " + counted(sum, "offset") + " will be permanently deleted. Compaction and transactions leave offsets without a record." + v.copyAdvice(ctx, name), preview: t,
-		button: "Delete records", confirm: name, Done: "The topic was trimmed by " + counted(sum, "offset") + ".", next: topicURL(name),
+		notes: notes, button: "Delete records", confirm: name, Done: "The topic was trimmed by " + counted(sum, "offset") + ".", next: topicURL(name),
 		Command: v.command("topic trim", []string{name}, append(flags, flag("until", word), "--yes")...),
 		apply:   func(ctx context.Context) error { return v.cluster.Trim(ctx, steps) },
 		basis:   len(steps), // the reviewed offsets are applied, wherever the end or a time ago is by then

@@ -72,6 +72,7 @@ func topicTrim(c *cli.Context) error {
 		if err := s.Cluster.CheckAuthorized(s.Ctx, auth.Delete, auth.Topic, choice.Topic); err != nil {
 			return err
 		}
+		output.PrintWarnings(c, s.Cluster.TrimWarnings(s.Ctx, steps))
 		fmt.Fprintln(c.App.ErrWriter, "nothing was deleted; --yes deletes the records")
 		return nil
 	})

@@ -1,0 +1,24 @@
+package tests
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestThePreviewOfATrimNamesTheGroupsThatLoseRecords(t *testing.T) {
+	t.Parallel()
+	b := startEditedBroker(t)
+	b.Must(t, "", "topic", "create", "t", "u", "--partitions", "2")
+	b.Ends(t, 0, "a\nb\nc\n", "produce t -p 1")
+	b.commit("behind", "t", 0, 1)
+	b.commit("uncommitted", "t", 0)
+	b.commit("elsewhere", "u", 0, 0)
+	b.Ends(t, 0, "", "group reset queue --share --topic t --to start --yes")
+	for g := range 40 {
+		b.commit(fmt.Sprint("done", g), "t", 0, 2)
+	}
+	b.Ends(t, 0, "", "topic trim t --until offset:2", "warning: 3 groups have not yet read all of these records: behind, queue, uncommitted nothing was deleted")
+	if seen := trafficOf(t, b.Shell, "topic", "trim", "t", "--until", "offset:2"); seen.requests > 30 {
+		t.Errorf("the preview takes %d requests beside 44 groups, want at most 30", seen.requests)
+	}
+}
