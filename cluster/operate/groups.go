@@ -136,6 +136,8 @@ type GroupPartition struct {
 	// Uncommitted is the number of records in the partition if Committed is nil, and otherwise 0.
 	// The lag is at most that, depending on where the group's consumers have begun.
 	Uncommitted int64 `json:"uncommitted,omitempty"`
+	// Deleted is the part of Lag that is below the start of the log. A share group counts that as lost instead.
+	Deleted int64 `json:"deleted,omitempty"`
 	// Failure says why the lag or its age is missing, if a request has failed for another reason than permissions.
 	Failure string `json:"failure,omitempty"`
 	// Share and Problem are set only in a share group of kraftgo. BehindMillis is then set too if

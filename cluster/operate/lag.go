@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -33,6 +34,8 @@ type GroupLag struct {
 	// Uncommitted counts all records in the group's partitions without a committed offset. How many of
 	// them its consumers have read or skipped is not known. So the lag is up to that much above Records.
 	Uncommitted int64 `json:"uncommitted,omitempty"`
+	// Deleted is the part of Records that is below the starts of the logs, and so cannot be read any more.
+	Deleted int64 `json:"deleted,omitempty"`
 	// Share is set only for a share group of kraftgo.
 	Share *ShareRecords `json:"share,omitempty"`
 }
@@ -82,6 +85,7 @@ func sumLag(partitions []GroupPartition) (sum GroupLag) {
 	var oldest backlog.Oldest
 	for _, p := range partitions {
 		sum.Uncommitted += p.Uncommitted
+		sum.Deleted += p.Deleted
 		sum.Failure = cmp.Or(sum.Failure, p.Failure)
 		if p.Share != nil {
 			sum.Share = cmp.Or(sum.Share, &ShareRecords{})
@@ -120,8 +124,8 @@ func failureText(err error) string {
 	return err.Error()
 }
 
-// addLags sets End, Lag and Uncommitted in the Offsets of groups. It adds the partitions in which a group may
-// be stuck before its first commit.
+// addLags sets End, Lag, Deleted and Uncommitted in the Offsets of groups. It adds the partitions in which a group
+// may be stuck before its first commit.
 func (c *Client) addLags(ctx context.Context, groups []*GroupDescription) {
 	var names []string
 	for _, g := range groups {
@@ -131,7 +135,7 @@ func (c *Client) addLags(ctx context.Context, groups []*GroupDescription) {
 	}
 	topics, topicsErr := c.lookUpTopics(ctx, slices.Compact(names))
 	ends := c.listEnds(ctx, topics)
-	var uncommitted []TopicPartition
+	unread := map[TopicPartition]bool{}
 	for _, g := range groups {
 		if g.Type != ShareGroup {
 			g.Offsets = withOtherPartitions(g.Offsets, topics)
@@ -144,15 +148,15 @@ func (c *Client) addLags(ctx context.Context, groups []*GroupDescription) {
 				p.isDeleted = errors.Is(end.err, kerr.UnknownTopicOrPartition)
 			}
 			p.setEnd(end)
-			if g.Type != ShareGroup && p.Committed == nil && p.End != nil && *p.End > 0 {
-				uncommitted = append(uncommitted, p.at())
+			if g.Type != ShareGroup && p.End != nil && *p.End > 0 && (p.Committed == nil || *p.Lag > 0) {
+				unread[p.at()] = true
 			}
 		}
 	}
-	starts := c.listOffsets(ctx, uncommitted, atLogStart)
+	starts := c.listOffsets(ctx, slices.Collect(maps.Keys(unread)), atLogStart)
 	for _, g := range groups {
 		if g.Type != ShareGroup {
-			g.Offsets = withUncommitted(g.Offsets, starts)
+			g.Offsets = withStarts(g.Offsets, starts)
 		}
 	}
 }
@@ -209,15 +213,18 @@ func (p *GroupPartition) setEnd(end listedOffset) {
 	}
 }
 
-// withUncommitted sets Uncommitted, and removes the partitions of withOtherPartitions that have no records.
-func withUncommitted(partitions []GroupPartition, starts map[TopicPartition]listedOffset) []GroupPartition {
+// withStarts sets Deleted and Uncommitted, and removes the partitions of withOtherPartitions that have no records.
+func withStarts(partitions []GroupPartition, starts map[TopicPartition]listedOffset) []GroupPartition {
 	for i := range partitions {
 		p := &partitions[i]
 		start, ok := starts[p.at()]
-		if !ok || p.Committed != nil || p.End == nil {
-			continue
-		}
-		if p.noteFailure("look up the start of", start.err); start.err == nil {
+		switch {
+		case !ok || p.End == nil:
+		case start.err != nil:
+			p.noteFailure("look up the start of", start.err)
+		case p.Committed != nil:
+			p.Deleted = min(max(0, start.offset-*p.Committed), *p.Lag)
+		default:
 			p.Uncommitted = max(0, *p.End-start.offset)
 		}
 	}

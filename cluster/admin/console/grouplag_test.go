@@ -159,3 +159,15 @@ func TestAPartitionWithoutLeaderLeavesTheLagALowerBound(t *testing.T) {
 	u.want("/groups", "g classic Empty pay 0 at least 1 at least 5 d")
 	u.want("/group?name=g", "first visit at least 1", "unread record at least 5 d", "The lag is incomplete: look up the end of pay-1")
 }
+
+func TestALagSaysHowMuchOfItIsDeleted(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.createTopic("t", 1, 1)
+	w.write("t", 5)
+	w.commit("g", "t", 1)
+	u.confirm(u.plan("trim?topic=t", "until", "offset:3"), "t", http.StatusOK, "was trimmed")
+	u.see("/groups", "4 (2 deleted)")
+	u.see("/topics/t", "4 (2 deleted)")
+	u.see("/group?name=g", "t 0 1 5 4 (2 deleted)", "2 offsets whose records were deleted before they were read")
+}

@@ -122,6 +122,9 @@ func lagCell(l operate.GroupLag) cell {
 	case l.Uncommitted > 0:
 		c.Text += " to " + formatCount(l.Records+l.Uncommitted)
 	}
+	if l.Deleted > 0 {
+		c.Text += " (" + formatCount(l.Deleted) + " deleted)"
+	}
 	return c
 }
 
@@ -231,6 +234,9 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 	if lag.Failure != "" {
 		c.Notes = append(c.Notes, "The lag is incomplete: "+lag.Failure)
 	}
+	if lag.Deleted > 0 {
+		c.Notes = append(c.Notes, "The lag includes "+counted(lag.Deleted, "offset")+" whose records were deleted before they were read. The metrics leave those out.")
+	}
 	if lag.Uncommitted > 0 {
 		c.Notes = append(c.Notes, "Partitions with "+counted(lag.Uncommitted, "record")+" have no committed offset. "+
 			"The lag is a range, since a consumer may be stuck at the start of those, or may have begun at the end.")
@@ -255,6 +261,7 @@ func groupPartitions(ctx context.Context, d operate.GroupDescription) (*content,
 		if p.Uncommitted > 0 {
 			lag, next = lagCell(operate.GroupLag{Uncommitted: p.Uncommitted}), links(records, skip)
 		} else if p.Lag != nil && *p.Lag > 0 {
+			lag = lagCell(operate.GroupLag{Records: *p.Lag, Deleted: p.Deleted})
 			next = links(link{Text: "Unread", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))}, skip)
 		}
 		t.add(topicCell(p.Topic), plainNumber(p.Partition), optional(p.Committed, plainNumber), optional(p.End, plainNumber), lag, optional(p.BehindMillis, age), text(clients[p.Owner]), next)

@@ -365,6 +365,11 @@ func (g *listedGroup) committedLag(ends offsets, topic string) operate.GroupLag 
 // before its first commit.
 func (f *topicFigures) lagCell(g *listedGroup, topic string) cell {
 	l := g.committedLag(f.ends, topic)
+	for at, committed := range g.committed {
+		if g.Type != operate.ShareGroup && (topic == "" || at.Topic == topic) {
+			l.Deleted += max(0, min(f.starts[at], f.ends[at])-committed)
+		}
+	}
 	isCounted := map[string]bool{}
 	for read := range g.committed {
 		if g.Type == operate.ShareGroup || isCounted[read.Topic] || topic != "" && read.Topic != topic {

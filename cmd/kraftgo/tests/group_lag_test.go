@@ -103,3 +103,18 @@ func TestAMemberThatHangsBeforeItsFirstCommit(t *testing.T) {
 		t.Errorf("got the series %q, %v; want %q", got, err, want)
 	}
 }
+
+func TestALagSaysHowMuchOfItIsDeleted(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Ends(t, 0, "", "topic create t --partitions 1")
+	sh.Ends(t, 0, "a\nb\nc\nd\ne\n", "produce t")
+	sh.Ends(t, 0, "", "group reset slow --topic t --to offset:1 --yes")
+	sh.Ends(t, 0, "", "group reset fast --topic t --to offset:4 --yes")
+	sh.Ends(t, 0, "", "topic trim t --until offset:3 --yes")
+	const note = "the lag of group slow (2 offsets) includes records that were deleted"
+	sh.Ends(t, 0, "", "group list --lag", "slow classic Empty 0 4", note)
+	sh.Ends(t, 0, "", "group describe --all", "t 0 1 5 4", note)
+	sh.Ends(t, 0, "", "group describe slow --format json", `"deleted": 2`)
+}

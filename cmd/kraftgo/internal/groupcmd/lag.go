@@ -98,12 +98,16 @@ func formatBehind(millis *int64) string {
 // lagGaps collects the groups whose lag is not whole, by the reason.
 type lagGaps struct {
 	uncommitted, unknown, failed []string
+	overtaken                    []string // with the number of deleted offsets
 	firstFailure                 string
 }
 
 // add notes a group if its lag is not whole. The parameter withAge says that the age was looked up.
 func (g *lagGaps) add(group string, lag operate.GroupLag, withAge bool) {
 	name := escape.Name(group)
+	if lag.Deleted > 0 {
+		g.overtaken = append(g.overtaken, fmt.Sprintf("%s (%s)", name, plural.Count(int(lag.Deleted), "offset")))
+	}
 	switch {
 	case lag.Failure != "":
 		g.failed, g.firstFailure = append(g.failed, name), cmp.Or(g.firstFailure, lag.Failure)
@@ -132,6 +136,9 @@ func (g *lagGaps) printNotes(c *cli.Context) {
 	if n := len(g.uncommitted); n > 0 {
 		output.PrintNote(c, "note: %s %s never committed in some partitions with records. The lag is a range, since a consumer may be stuck at the start of those, or may have begun at the end",
 			groupsText(g.uncommitted), plural.Pick(n, "has", "have"))
+	}
+	if len(g.overtaken) > 0 {
+		output.PrintNote(c, "note: the lag of %s includes records that were deleted before they were read. The metrics leave those out", groupsText(g.overtaken))
 	}
 	if len(g.unknown) > 0 {
 		output.PrintNote(c, "note: some figures of %s are unknown: this user lacks a permission for the group or its topics, or records have no timestamp", groupsText(g.unknown))
