@@ -295,13 +295,22 @@ func (h *Health) assessQuorum(s *Survey) {
 	}
 	if silent := s.silentVoters(); s.QuorumErr == nil && len(silent) > 0 && voters-len(silent) <= voters/2+1 {
 		severity, effect := Warning, "if one more fails, nothing can be changed"
-		if voters-len(silent) <= voters/2 { // the controller has not noticed that yet
+		if s.lacksQuorum() { // the controller has not noticed that yet
 			severity, effect = Critical, "nothing can be changed"
 		}
 		h.add(Problem{Kind: VotersDown, Severity: severity, Broker: NoBroker,
 			Text: fmt.Sprintf("the metadata quorum lacks %d of its %s: %s", len(silent), plural.Count(voters, "voter"), effect),
 			Why:  "these nodes do not answer: " + FormatIDs(silent), Next: "start them before you stop any other voter; 'kraftgo cluster quorum' lists the voters"})
 	}
+}
+
+// lacksQuorum reports whether the metadata cannot be changed, since there is no controller or it has lost its majority.
+func (s *Survey) lacksQuorum() bool {
+	if s.QuorumErr != nil {
+		return errors.Is(s.QuorumErr, ErrNoController)
+	}
+	voters, silent := s.Quorum.CountVoters(), len(s.silentVoters())
+	return silent > 0 && voters-silent <= voters/2
 }
 
 // whyVotersAreMissing returns what keeps brokers from voting, if that is known.

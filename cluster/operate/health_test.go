@@ -183,3 +183,27 @@ func TestHealthSuggestsToReplaceALostBroker(t *testing.T) {
 		t.Errorf("the next step is %q, want 'kraftgo join --replace' in it", h.Problems[0].Next)
 	}
 }
+
+func TestHealthNamesThePartitionsThatStallWithoutAQuorum(t *testing.T) {
+	const want = "writes with acks=all are not acknowledged in 2 partitions, since no controller can replace a leader or shrink an ISR: t-0, t-1"
+	for name, c := range map[string]struct {
+		down      []int32
+		quorumErr error
+		isStalled bool
+	}{
+		"no controller":                   {[]int32{2, 3}, ErrNoController, true},
+		"a controller without a majority": {[]int32{2, 3}, nil, true},
+		"a controller with a majority":    {[]int32{3}, nil, false},
+	} {
+		s := healthyCluster()
+		s.QuorumErr = c.quorumErr
+		s.Topics["t"].Partitions[1] = kadm.PartitionDetail{Topic: "t", Partition: 1, Leader: 3, Replicas: []int32{3, 1}, ISR: []int32{3, 1}}
+		s.Topics["t"].Partitions[2] = kadm.PartitionDetail{Topic: "t", Partition: 2, Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}
+		for _, id := range c.down {
+			s.Broker(id).Unreachable = true
+		}
+		if got := textsOf(AssessHealth(s, nil, nil).Problems); slices.Contains(got, want) != c.isStalled {
+			t.Errorf("%s: the problems are %q; want %q among them: %v", name, got, want, c.isStalled)
+		}
+	}
+}

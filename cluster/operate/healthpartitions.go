@@ -47,7 +47,8 @@ func (g *partitionGroup) pick(one, other string) string {
 // get one of two problems, since different things help. If all brokers with a replica are down, one
 // of them has to come back. If one of them is alive, an election can help too.
 func (h *Health) assessPartitions(s *Survey, moves map[TopicPartition]Reassignment) {
-	var offline, ineligible, underMin, underReplicated partitionGroup
+	var offline, ineligible, underMin, underReplicated, stalled partitionGroup
+	lacksQuorum := s.lacksQuorum()
 	s.Topics.EachPartition(func(p kadm.PartitionDetail) {
 		at := TopicPartition{p.Topic, p.Partition}
 		missing := without(p.Replicas, p.ISR)
@@ -64,6 +65,12 @@ func (h *Health) assessPartitions(s *Survey, moves map[TopicPartition]Reassignme
 		if s.isUnderMinISR(at) {
 			underMin.add(at, missing)
 		}
+		// A leader waits for each replica in the ISR, and only a controller can remove one from it.
+		if lacksQuorum && p.Leader >= 0 {
+			if awaited := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return s.answers(id) || s.withoutListener[id] }); len(awaited) > 0 {
+				stalled.add(at, awaited)
+			}
+		}
 	})
 	const leaderless = " no leader, and can be neither written nor read"
 	if len(offline.partitions) > 0 {
@@ -75,6 +82,12 @@ func (h *Health) assessPartitions(s *Survey, moves map[TopicPartition]Reassignme
 	if len(ineligible.partitions) > 0 {
 		p := ineligible.problem(PartitionsLeaderless, Critical, "%s "+ineligible.pick("has", "have")+leaderless)
 		p.Why, p.Next = s.explainIneligible(ineligible)
+		h.add(p)
+	}
+	if len(stalled.partitions) > 0 {
+		p := stalled.problem(PartitionsUnderMinISR, Critical, "writes with acks=all are not acknowledged in %s, since no controller can replace a leader or shrink an ISR")
+		p.Why = "the leader or another in-sync replica is on " + s.describeBrokers(stalled.brokers)
+		p.Next = "start the brokers that are down"
 		h.add(p)
 	}
 	if len(underMin.partitions) > 0 {
