@@ -150,9 +150,10 @@ type GroupPartition struct {
 	// Holders has the members of a share group with the oldest records in flight; nil: there are none.
 	Holders *[]share.Holding `json:"holders,omitempty"`
 
-	hasRecentLoss bool
-	isDeleted     bool // the partition does not exist any more, and so has no lag
-	isInferred    bool // it is listed only for the offsets in other partitions of its topic
+	hasRecentLoss  bool
+	hasLetterTopic bool
+	isDeleted      bool // the partition does not exist any more, and so has no lag
+	isInferred     bool // it is listed only for the offsets in other partitions of its topic
 }
 
 // DescribeGroups describes groups, in the order of names. It is an error if one does not exist.

@@ -92,9 +92,13 @@ func (g GroupDescription) Problems() []Problem {
 // nothing that an operator does would end it.
 func (g GroupDescription) lossNotes() []Problem {
 	var partitions []TopicPartition
+	advice := "Give the group a dead letter topic, or the topic a longer retention"
 	for _, p := range g.Offsets {
 		if p.hasRecentLoss {
 			partitions = append(partitions, TopicPartition{p.Topic, p.Partition})
+		}
+		if p.hasLetterTopic {
+			advice = "The group has a dead letter topic now. If records are lost, give the topic a longer retention"
 		}
 	}
 	if partitions == nil {
@@ -104,7 +108,7 @@ func (g GroupDescription) lossNotes() []Problem {
 		Kind: ShareRecordsDropped, Severity: Note, Broker: NoBroker, Group: g.Group, Partitions: partitions,
 		Text: fmt.Sprintf("share group %s has dropped records of %s", escape.Name(g.Group), formatPartitions(partitions)),
 		Why:  "they have died without a dead letter topic, or were deleted before a member had accepted them",
-		Next: fmt.Sprintf("'kraftgo group describe %s' counts them as dead and lost. Give the group a dead letter topic, or the topic a longer retention", escape.Argument(g.Group)),
+		Next: fmt.Sprintf("'kraftgo group describe %s' counts them as dead and lost. %s", escape.Argument(g.Group), advice),
 	}}
 }
 

@@ -54,6 +54,7 @@ func (p *GroupPartition) readShareDetails(tags *kmsg.Tags, now time.Time) {
 		p.Share.Blocked = &d.Blocked
 	}
 	p.Problem, p.WithheldBy, p.hasRecentLoss = d.Problem, d.WithheldBy, d.HasRecentLoss
+	p.hasLetterTopic = d.HasLetterTopic
 	if len(d.Holders) > 0 {
 		p.Holders = &d.Holders
 	}

@@ -49,6 +49,8 @@ type SharePartition struct {
 	Blocked int64 `json:"blocked,omitempty"`
 	// HasRecentLoss says that a record was lost within the last day, or has died without a letter.
 	HasRecentLoss bool `json:"recent_loss,omitempty"`
+	// HasLetterTopic says that the group's settings name a dead letter topic.
+	HasLetterTopic bool `json:"letter_topic,omitempty"`
 	// Holders has the members with the oldest records in flight.
 	Holders []share.Holding `json:"holders,omitempty"`
 }

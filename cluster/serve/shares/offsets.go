@@ -67,6 +67,7 @@ func (s *Service) Statuses(ctx context.Context, all []groups.SharedBy) [][]Statu
 			}
 			status.Counts = p.Count(now, at.Start, at.End)
 			status.HasRecentLoss = hasRecentLoss(now, p, status.Counts)
+			status.HasLetterTopic = c.deadLetterTopic != ""
 			if status.Lag() > 0 {
 				status.Holders = at.Holders
 				status.Oldest, status.Blocked = at.Time, min(at.Blocked, status.Waiting) // the leader's figure is newer

@@ -38,6 +38,9 @@ func TestHealthNoticesRecordsThatAShareGroupHasDropped(t *testing.T) {
 			}
 			drop(s, m)
 			s.await(want, notices)
+			s.await("Give the group a dead letter topic", notices)
+			s.setGroup("errors.deadletterqueue.topic.name=dlq.t")
+			s.await("The group has a dead letter topic now", notices)
 		})
 	}
 }
