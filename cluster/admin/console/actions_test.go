@@ -196,9 +196,12 @@ func (w *world) shareActions() []action {
 
 // hangTransaction writes a transactional batch that no coordinator knows. Old versions of Produce let that pass if
 // transaction.partition.verification.enable is false.
-func (w *world) hangTransaction() {
+func (w *world) hangTransaction() { w.hangTransactionAt(0) }
+
+// hangTransactionAt is hangTransaction for a producer that has written some records before.
+func (w *world) hangTransactionAt(sequence wire.Sequence) {
 	var b batch.Builder
-	b.Reset(batch.Template{Transactional: true, Idempotent: true, ProducerID: 4e9, LeaderEpoch: wire.NoLeaderEpoch})
+	b.Reset(batch.Template{Transactional: true, Idempotent: true, ProducerID: 4e9, BaseSequence: sequence, LeaderEpoch: wire.NoLeaderEpoch})
 	w.check(b.Append(wire.Timestamp(time.Now().UnixMilli()), nil, []byte("hanging"), nil))
 	records, err := b.Finish()
 	w.check(err)

@@ -112,3 +112,39 @@ func TestTheReviewOfATrimNamesTheGroupsThatLoseRecords(t *testing.T) {
 	w.commit("done", "t", 2)
 	u.wantText(u.plan("trim?topic=t", "until", "offset:2"), http.StatusOK, "1 group has not yet read all of these records: behind.")
 }
+
+func TestAFailoverCoversOnlyTheReviewedTopics(t *testing.T) {
+	t.Parallel()
+	w, u := startSingleNode(t)
+	w.startMirror()
+	review := u.see("/change/fail-over?mirror=old", "copied", "rescued")
+	_, err := w.cluster.FailOver(w.ctx, "old", operate.CutOverOptions{Topics: []string{"copied"}})
+	w.check(err)
+	review = u.confirm(review, "old", http.StatusConflict, newReview, "rescued")
+	if w.cluster.CheckWritable(w.ctx, "rescued") == nil {
+		t.Fatal("topic rescued is writable before the new review is confirmed")
+	}
+	u.confirm(review, "old", http.StatusOK, "Start the producers")
+	w.check(w.cluster.CheckWritable(w.ctx, "rescued"))
+}
+
+func TestTheAbortOfAHangingTransactionSparesALaterOne(t *testing.T) {
+	t.Parallel()
+	w := startWorld(t, 1, false, map[string]string{"transaction.state.log.replication.factor": "1"})
+	u := w.newUser(w.url)
+	w.createTopic("single", 1, 1)
+	w.createTopic("other", 1, 1)
+	// The leader takes no transactional batch while the coordinators do not exist.
+	w.check(w.openTransaction("x", "other").EndTransaction(w.ctx, kgo.TryCommit))
+	w.hangTransaction()
+	link := u.linkOf(action{kind: "abort-hanging", page: "/transactions"})
+	first, stale := u.see(link), u.see(link)
+	u.confirm(first, "single", http.StatusOK, "was aborted")
+	w.hangTransactionAt(1)
+	u.confirm(stale, "single", http.StatusUnprocessableEntity, "offset 0")
+	stable, err := w.cluster.EndOffsets(w.ctx, true, "single")
+	w.check(err)
+	if got := stable["single"][0]; got != 2 {
+		t.Errorf("the last stable offset is %d, want 2, where the producer's later transaction is still open", got)
+	}
+}
