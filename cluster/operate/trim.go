@@ -64,6 +64,14 @@ func (c *Client) PlanTrim(ctx context.Context, topic string, until Position, par
 	return out, nil
 }
 
+// TrimmedOffsets returns how many offsets the steps delete.
+func TrimmedOffsets(steps []TrimStep) (sum int64) {
+	for _, s := range steps {
+		sum += s.New - s.Start
+	}
+	return sum
+}
+
 // TrimWarnings names the groups that have not read all records which the steps of one topic delete. It covers the
 // groups that have an offset in the topic, and that this client may describe.
 func (c *Client) TrimWarnings(ctx context.Context, steps []TrimStep) (warnings []string) {

@@ -252,10 +252,9 @@ func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
 		return nil, err
 	}
 	steps, err := v.cluster.PlanTrim(ctx, name, until, partitions)
-	t, sum := newTable("", "#Partition", "#First offset now", "#Afterwards", "#Offsets"), int64(0)
+	t, sum := newTable("", "#Partition", "#First offset now", "#Afterwards", "#Offsets"), operate.TrimmedOffsets(steps)
 	for _, s := range steps {
 		t.add(plainNumber(s.Partition), plainNumber(s.Start), plainNumber(s.New), count(s.New-s.Start))
-		sum += s.New - s.Start
 	}
 	if sum == 0 {
 		return &change{summary: "No record is before that position."}, err

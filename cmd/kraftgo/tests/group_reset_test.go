@@ -17,6 +17,7 @@ func TestResetOfAMisspeltGroupHasANote(t *testing.T) {
 		{"billing", "u", ""},
 		{"biling", "t", "note: group biling does not exist, and is created; did you mean billing?\n"},
 	} {
+		c.want += "reset the offsets of group " + c.group + " in 1 partition\n"
 		if _, stderr, code := sh.Run("", "group", "reset", c.group, "--topic", c.topic, "--to", "end", "--execute"); code != 0 || stderr != c.want {
 			t.Errorf("%s in %s: exit %d, %q; want 0 and %q", c.group, c.topic, code, stderr, c.want)
 		}

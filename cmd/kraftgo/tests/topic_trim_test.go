@@ -3,6 +3,9 @@ package tests
 import (
 	"fmt"
 	"testing"
+
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
 func TestThePreviewOfATrimNamesTheGroupsThatLoseRecords(t *testing.T) {
@@ -20,5 +23,18 @@ func TestThePreviewOfATrimNamesTheGroupsThatLoseRecords(t *testing.T) {
 	b.Ends(t, 0, "", "topic trim t --until offset:2", "warning: 3 groups have not yet read all of these records: behind, queue, uncommitted nothing was deleted")
 	if seen := trafficOf(t, b.Shell, "topic", "trim", "t", "--until", "offset:2"); seen.requests > 30 {
 		t.Errorf("the preview takes %d requests beside 44 groups, want at most 30", seen.requests)
+	}
+}
+
+func TestATrimSaysThatItIsDoneBesideItsData(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Ends(t, 0, "", "topic create t --partitions 1")
+	sh.Ends(t, 0, "a\nb\nc\n", "produce t")
+	out, stderr, _ := sh.Run("", "topic", "trim", "t", "--until", "offset:2", "--yes", "--format", "json")
+	const want = "trimmed topic t by 2 offsets\n"
+	if steps := commandtest.Parse[[]operate.TrimStep](t, out); len(steps) != 1 || stderr != want {
+		t.Errorf("got %q and %q, want one step, and %q on standard error", out, stderr, want)
 	}
 }

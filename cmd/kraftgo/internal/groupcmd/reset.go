@@ -78,6 +78,9 @@ func groupReset(c *cli.Context) error {
 				t.AddRow(m.Topic, m.Partition, output.NumberText(m.Committed), m.New)
 			}
 		})
+		if c.Bool("execute") {
+			output.PrintNote(c, "reset the offsets of group %s in %s", escape.Name(groups[0]), plural.Count(len(changes), "partition"))
+		}
 		if err != nil || c.Bool("execute") {
 			return err
 		}

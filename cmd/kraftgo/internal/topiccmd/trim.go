@@ -8,10 +8,12 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
+	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 func trimCommand() *cli.Command {
@@ -66,6 +68,9 @@ func topicTrim(c *cli.Context) error {
 				t.AddRow(step.Topic, step.Partition, step.Start, step.New)
 			}
 		})
+		if c.Bool("execute") {
+			output.PrintNote(c, "trimmed topic %s by %s", choice.Topic, plural.Count(int(operate.TrimmedOffsets(steps)), "offset"))
+		}
 		if err != nil || c.Bool("execute") {
 			return err
 		}
