@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"runtime"
 	"slices"
@@ -149,10 +150,22 @@ func (c *Client) Broker(ctx context.Context, id int32) (*Broker, error) {
 
 // listBrokers returns a Survey with the brokers and topics, which any broker can report. The Survey
 // has no quorum, Unreachable of its brokers is not set, and Cordoned only if kraftgo notes it.
-func (c *Client) listBrokers(ctx context.Context) (Survey, error) {
+func (c *Client) listBrokers(ctx context.Context) (Survey, error) { return c.listBrokersWith(ctx, nil) }
+
+// listBrokersWith is listBrokers for a caller that has just listed all topics, unless topics is nil.
+func (c *Client) listBrokersWith(ctx context.Context, topics kadm.TopicDetails) (Survey, error) {
 	response, err := c.describeCluster(ctx)
 	if err != nil {
 		return Survey{}, err
+	}
+	if topics != nil {
+		// Checks update the partitions of a Survey, and the caller may share its topics.
+		topics = maps.Clone(topics)
+		for name, t := range topics {
+			t.Partitions = maps.Clone(t.Partitions)
+			topics[name] = t
+		}
+		return newSurvey(response, topics), nil
 	}
 	metadata, err := requestAnyBroker(ctx, c.allTopics)
 	if err != nil {

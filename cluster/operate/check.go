@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -49,7 +50,7 @@ type Observations struct {
 // disturb each other. Check calls onNode before each node begins. The parameter properties has the
 // settings of a producer or consumer that uses the cluster; nil: there is no client to check.
 func (c *Client) Check(ctx context.Context, properties map[string]string, onNode func(broker int32)) (Checkup, error) {
-	o, err := c.Observe(ctx)
+	o, err := c.Observe(ctx, nil)
 	if err != nil {
 		return Checkup{}, err
 	}
@@ -66,10 +67,12 @@ func (c *Client) Check(ctx context.Context, properties map[string]string, onNode
 }
 
 // Observe requests what [Client.Check] needs, except for the measurements of the nodes, which take seconds.
-func (c *Client) Observe(ctx context.Context) (o Observations, err error) {
-	if o.Survey, err = c.Survey(ctx); err != nil {
+// The parameter topics is as in [Client.HealthWith].
+func (c *Client) Observe(ctx context.Context, topics kadm.TopicDetails) (o Observations, err error) {
+	if o.Survey, err = c.listBrokersWith(ctx, topics); err != nil {
 		return o, err
 	}
+	o.Survey = c.completeSurvey(ctx, o.Survey)
 	o.moves, _ = listReassignments(ctx, c.kafka) // without them, the shortest list of replicas counts
 	o.TopicSettings = c.settingsOfTopics(ctx, slices.Sorted(maps.Keys(o.Topics)), checkedTopicSettings)
 	o.BrokerSettings = c.settingsOfBrokers(ctx, o.Brokers)

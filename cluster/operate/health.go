@@ -27,8 +27,11 @@ func (h Health) Healthy() bool { return len(h.Problems) == 0 }
 
 // Health requests the state of the brokers and of the metadata quorum, and returns the faults and
 // notes that follow from this state. What it could not find out is in notes of the kind [NotChecked].
-func (c *Client) Health(ctx context.Context) (Health, error) {
-	s, err := c.listBrokers(ctx)
+func (c *Client) Health(ctx context.Context) (Health, error) { return c.HealthWith(ctx, nil) }
+
+// HealthWith is [Client.Health] for a caller that has just listed all topics, unless topics is nil.
+func (c *Client) HealthWith(ctx context.Context, topics kadm.TopicDetails) (Health, error) {
+	s, err := c.listBrokersWith(ctx, topics)
 	if err != nil {
 		return Health{}, err
 	}

@@ -42,6 +42,7 @@ type lane struct {
 	hits          []recordRow // of the present read, by offset
 	hasDropped    bool        // hits has lost its first ones
 	isOpen        bool        // a window is being read
+	firstWanted   int64       // the present read passes over the records before it
 	window        int64       // offsets of the next one
 	bytesOfOffset float64     // in the last one; 0: not known
 }
@@ -49,6 +50,9 @@ type lane struct {
 func (b *browse) addLane(partition, leader int32, low, high int64) {
 	l := &lane{Span: scan.Span{Partition: partition, Leader: leader, Limit: 32 << 10}, low: low, high: max(low, high)}
 	l.Visit = func(r *kgo.Record) bool {
+		if r.Offset < l.firstWanted {
+			return true
+		}
 		row := b.match(r)
 		if row == nil {
 			return true
@@ -126,6 +130,11 @@ func (b *browse) read(ctx context.Context, lanes []*lane) (hasProgress bool) {
 		if b.isBackward {
 			l.Next = max(l.low, l.high-l.window)
 		}
+		// A batch may begin long before the window. Without a filter, its earlier records would only be decoded
+		// and dropped, and each that seems to name a schema would cost a request.
+		if b.isBackward && !b.isSearch {
+			l.firstWanted = min(l.Next, l.high-int64(l.keep))
+		}
 		l.Begin = l.Next
 	}
 	begin, growth := time.Now(), int64(4)
@@ -141,7 +150,7 @@ func (b *browse) read(ctx context.Context, lanes []*lane) (hasProgress bool) {
 			continue
 		default:
 			l.bytesOfOffset, l.window = float64(l.Bytes)/float64(l.End-l.Begin), min(growth*l.window, 1<<40)
-			if l.high, l.isOpen, hasProgress = l.Begin, false, true; l.hasDropped {
+			if l.high, l.isOpen, hasProgress = max(l.Begin, l.firstWanted), false, true; l.hasDropped {
 				l.high = l.hits[0].Offset
 			}
 			slices.Reverse(l.hits)

@@ -171,3 +171,60 @@ func TestALagSaysHowMuchOfItIsDeleted(t *testing.T) {
 	u.see("/topics/t", "4 (2 deleted)")
 	u.see("/group?name=g", "t 0 1 5 4 (2 deleted)", "2 offsets whose records were deleted before they were read")
 }
+
+func TestTheRecordsPageDecodesLittleMoreThanItShows(t *testing.T) {
+	t.Parallel()
+	w, _ := startSingleNode(t)
+	w.createTopic("t", 1, 1)
+	// The older records of one batch each seem to name another schema.
+	const older, newer = 200, 200
+	producer := w.client(kgo.ManualFlushing())
+	for i := range older + newer {
+		r := &kgo.Record{Topic: "t", Value: []byte("text")}
+		if i < older {
+			r.Value = []byte{0, 0, 0, 1, byte(i), 0}
+		}
+		producer.Produce(w.ctx, r, nil)
+	}
+	w.check(producer.Flush(w.ctx))
+	u, m := w.meteredUser()
+	u.wantText(u.do("/topics/t/records", nil), http.StatusOK, "399")
+	if responses := m.responses.Load(); responses > 15 {
+		t.Errorf("the page takes %d requests, want at most 15", responses)
+	}
+}
+
+func TestTheOverviewListsAllTopicsOnce(t *testing.T) {
+	t.Parallel()
+	w, _ := startSingleNode(t)
+	var names []string
+	for i := range 20 {
+		names = append(names, fmt.Sprint(strings.Repeat("t", 200), i))
+	}
+	_, err := w.admin.CreateTopics(w.ctx, 1, 1, nil, names...)
+	w.check(err)
+	lists := &topicLists{minBytes: 200 * len(names)}
+	w.options = append(w.options, kgo.WithHooks(lists))
+	u, _ := w.meteredUser()
+	u.wantText(u.do("/", nil), http.StatusOK, "Topics 20")
+	if got := lists.count.Load(); got != 1 {
+		t.Errorf("the overview lists all topics %d times, want once", got)
+	}
+}
+
+// topicLists counts the responses to Metadata that are large enough to have all topics.
+type topicLists struct {
+	minBytes int
+	count    atomic.Int64
+}
+
+// OnBrokerRead implements [kgo.HookBrokerRead].
+func (l *topicLists) OnBrokerRead(_ kgo.BrokerMetadata, key int16, size int, _, _ time.Duration, _ error) {
+	if kmsg.Key(key) == kmsg.Metadata && size >= l.minBytes {
+		l.count.Add(1)
+	}
+	// As on a distant cluster, the client's cached metadata expires before the next request.
+	if kmsg.Key(key) == kmsg.DescribeCluster {
+		time.Sleep(150 * time.Millisecond)
+	}
+}

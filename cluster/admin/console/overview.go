@@ -21,12 +21,19 @@ import (
 
 func overviewPage(v *visit) {
 	metadata := shared(func(ctx context.Context) (kadm.Metadata, error) { return v.metadata(ctx) })
+	// After an error the checks list the topics themselves, since they try more brokers.
+	topics := func(ctx context.Context) kadm.TopicDetails {
+		if m, err := metadata(ctx); err == nil {
+			return m.Topics
+		}
+		return nil
+	}
 	checked := v.lastCheckup()
 	v.show(&page{Section: "Overview", Title: "Overview", Parts: []*part{
 		{ID: "summary", IsBare: true, load: with(metadata, v.summary)},
-		{ID: "health", Title: "Health", load: v.health},
+		{ID: "health", Title: "Health", load: func(ctx context.Context) (*content, error) { return v.health(ctx, topics(ctx)) }},
 		{ID: "traffic", IsBare: true, load: with(metadata, v.traffic)},
-		{ID: "check", Title: "Setup check", IsStatic: checked == nil, load: func(ctx context.Context) (*content, error) { return v.findings(ctx, checked) }},
+		{ID: "check", Title: "Setup check", IsStatic: checked == nil, load: func(ctx context.Context) (*content, error) { return v.findings(ctx, checked, topics(ctx)) }},
 	}})
 }
 
@@ -132,8 +139,8 @@ func (v *visit) firstSteps(ctx context.Context, only kadm.TopicDetail) []step {
 	return steps
 }
 
-func (v *visit) health(ctx context.Context) (*content, error) {
-	h, err := v.cluster.Health(ctx)
+func (v *visit) health(ctx context.Context, topics kadm.TopicDetails) (*content, error) {
+	h, err := v.cluster.HealthWith(ctx, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -261,14 +268,14 @@ func (s *session) setCheckup(c checkup) {
 	c.at, s.watch.checkup = time.Now(), &c
 }
 
-func (v *visit) findings(ctx context.Context, measured *checkup) (*content, error) {
+func (v *visit) findings(ctx context.Context, measured *checkup, topics kadm.TopicDetails) (*content, error) {
 	c := &content{Form: &form{Action: "/measure", Button: "Measure disks, clocks and network"}}
 	if v.console.opts.IsReadOnly || v.rightsOn(rightsKey{kind: "cluster"})&(1<<kmsg.ACLOperationAlter) == 0 { // the nodes write to their disks
 		c.Form = nil
 	}
 	switch {
 	case measured == nil:
-		o, err := v.cluster.Observe(ctx)
+		o, err := v.cluster.Observe(ctx, topics)
 		if err != nil {
 			return nil, err
 		}
