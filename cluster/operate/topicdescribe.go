@@ -19,6 +19,8 @@ type TopicDescription struct {
 	Internal   bool                   `json:"internal"`
 	Configs    map[string]string      `json:"configs"` // only those that are set on the topic
 	Partitions []PartitionDescription `json:"partitions"`
+
+	AllSettings []Setting `json:"-"` // also those that are inherited; nil if Configs is
 }
 
 // PartitionDescription is a partition with its replicas. Eligible and LastKnown are empty while all
@@ -116,7 +118,7 @@ func (c *Client) TopicSettings(ctx context.Context, topics ...string) (map[strin
 func newTopicDescription(from kadm.TopicDetail, settings []Setting) TopicDescription {
 	out := TopicDescription{
 		Topic: from.Topic, ID: base64.RawURLEncoding.EncodeToString(from.ID[:]), Internal: from.IsInternal,
-		Configs: map[string]string{}, Partitions: []PartitionDescription{},
+		Configs: map[string]string{}, Partitions: []PartitionDescription{}, AllSettings: settings,
 	}
 	for _, p := range from.Partitions.Sorted() {
 		out.Partitions = append(out.Partitions, PartitionDescription{

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"strconv"
 	"sync"
 	"time"
 
@@ -114,19 +115,32 @@ func SumTopicSizes(partitions map[TopicPartition]PartitionSize) map[string]Topic
 // result also has the replicas that their brokers cannot compact, and those that hold back the
 // removal of tombstones.
 func (c *Client) TopicProblems(ctx context.Context, topic string) ([]Problem, error) {
-	problems, err := c.ProblemsOfTopics(ctx, topic)
+	problems, err := c.problemsOf(ctx, []string{topic}, c.minInSyncOf(ctx, topic))
 	return problems[topic], err
 }
 
-// ProblemsOfTopics is [Client.TopicProblems] for many topics, by name.
-func (c *Client) ProblemsOfTopics(ctx context.Context, topics ...string) (map[string][]Problem, error) {
+// ProblemsOfTopics is [Client.TopicProblems] for many described topics, by name.
+func (c *Client) ProblemsOfTopics(ctx context.Context, topics ...TopicDescription) (map[string][]Problem, error) {
+	var names []string
+	minInSync := map[string]int{}
+	for _, t := range topics {
+		names = append(names, t.Topic)
+		for _, s := range t.AllSettings {
+			if s.Name == minInSyncSetting && s.Value != nil {
+				minInSync[t.Topic], _ = strconv.Atoi(*s.Value) // 0: it is not known
+			}
+		}
+	}
+	return c.problemsOf(ctx, names, minInSync)
+}
+
+func (c *Client) problemsOf(ctx context.Context, topics []string, minInSync map[string]int) (map[string][]Problem, error) {
 	s, err := c.surveyTopics(ctx, topics...)
 	if err != nil {
 		return nil, err
 	}
 	var all []kadm.PartitionDetail
 	s.Topics.EachPartition(func(p kadm.PartitionDetail) { all = append(all, p) })
-	minInSync := c.minInSyncOf(ctx, s.Topics.Names()...)
 	faults := c.leaderFaults(ctx, &s, all)
 	dirs := c.logDirsWith(ctx, &s, all, func(p kadm.PartitionDetail) []int32 { return p.Replicas })
 	out := map[string][]Problem{}

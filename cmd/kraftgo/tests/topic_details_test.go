@@ -44,3 +44,14 @@ func TestTopicDetails(t *testing.T) {
 		t.Errorf("without --details, the description is\n%s\nwant no table of settings in it", plain)
 	}
 }
+
+func TestTheDetailsOfTopicsReadTheirSettingsOnce(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartBroker(t, nil)
+	sh.Must(t, "", "topic", "create", "t", "u")
+	_, log, code := sh.Run("", "topic", "describe", "t", "u", "--details", "--verbose")
+	if n := strings.Count(log, "response to DescribeConfigs"); code != 0 || n != 1 {
+		t.Errorf("exit %d after %d requests for settings, want 0 after one", code, n)
+	}
+}

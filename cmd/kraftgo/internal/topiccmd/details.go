@@ -11,7 +11,6 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
-	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
 )
 
 func detailsFlag(usage string) cli.Flag { return &cli.BoolFlag{Name: "details", Usage: usage} }
@@ -99,20 +98,17 @@ func addDetails(c *cli.Context, s *connection.Session, topics []operate.TopicDes
 	for _, r := range s.Cluster.ReplicaDirs(s.Ctx, partitions) {
 		dirs[r.Topic] = append(dirs[r.Topic], replicaDirectory{r.Partition, r.Broker, r.Path})
 	}
-	settings, settingErrs := s.Cluster.TopicSettings(s.Ctx, names...)
-	problems, err := s.Cluster.ProblemsOfTopics(s.Ctx, names...)
+	problems, err := s.Cluster.ProblemsOfTopics(s.Ctx, topics...)
 	if err != nil {
 		return nil, err
 	}
 	out := []detailedTopic{}
 	for _, t := range topics {
 		d := detailedTopic{TopicDescription: t, Settings: []operate.Setting{}, Problems: []string{}, Directories: []replicaDirectory{}}
-		if err := settingErrs[t.Topic]; t.Configs == nil && rights.IsMissing(err) {
+		if t.Configs == nil {
 			d.Settings = nil
-		} else if err != nil {
-			return nil, err
 		}
-		for _, setting := range settings[t.Topic] {
+		for _, setting := range t.AllSettings {
 			if setting.Source != "default" {
 				d.Settings = append(d.Settings, setting)
 			}
