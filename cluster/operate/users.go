@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -79,13 +80,7 @@ func (c *Client) Users(ctx context.Context, names ...string) ([]User, error) {
 // A request of Kafka's protocol can change only one mechanism of a user. So if SetPassword returns
 // an error, the mechanisms before the one that failed have the new password already.
 func (c *Client) SetPassword(ctx context.Context, user, password string, credential Credential) error {
-	mechanism, err := scramMechanism(credential.Mechanism)
-	if err != nil {
-		return err
-	}
-	change := kadm.UpsertSCRAM{User: user, Mechanism: mechanism, Iterations: credential.Iterations, Password: password}
-	answers, err := c.admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{change})
-	return userError(fmt.Sprintf("set the %s password of user %s", mechanism, user), answers, err)
+	return c.ChangePasswords(ctx, PasswordChange{User: user, Password: password, Credential: credential})[0]
 }
 
 // DeletePassword removes a user's password for some mechanisms. A user that has no password left
@@ -93,25 +88,56 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, credent
 // one of these passwords are disconnected.
 func (c *Client) DeletePassword(ctx context.Context, user string, mechanisms ...string) error {
 	for _, name := range mechanisms {
-		mechanism, err := scramMechanism(name)
-		if err != nil {
-			return err
-		}
-		answers, err := c.admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: user, Mechanism: mechanism}}, nil)
-		if err = userError(fmt.Sprintf("remove the %s password of user %s", mechanism, user), answers, err); err != nil {
+		if err := c.ChangePasswords(ctx, PasswordChange{User: user, Credential: Credential{Mechanism: name}, IsRemoval: true})[0]; err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// userError returns why a change of one user failed, or nil if it did not. The parameter doing says
-// what was tried.
-func userError(doing string, answers kadm.AlteredUserSCRAMs, err error) error {
+// PasswordChange sets or removes a user's password for one mechanism.
+type PasswordChange struct {
+	User, Password string
+	Credential
+	IsRemoval bool
+}
+
+// ChangePasswords makes changes of different users in one request, and returns the result of each.
+func (c *Client) ChangePasswords(ctx context.Context, changes ...PasswordChange) []error {
+	results := make([]error, len(changes))
+	var removals []kadm.DeleteSCRAM
+	var upserts []kadm.UpsertSCRAM
+	for i, change := range changes {
+		switch mechanism, err := scramMechanism(change.Mechanism); {
+		case err != nil:
+			results[i] = err
+		case change.IsRemoval:
+			removals = append(removals, kadm.DeleteSCRAM{User: change.User, Mechanism: mechanism})
+		default:
+			upserts = append(upserts, kadm.UpsertSCRAM{User: change.User, Mechanism: mechanism, Iterations: change.Iterations, Password: change.Password})
+		}
+	}
+	if len(removals)+len(upserts) == 0 {
+		return results
+	}
+	answers, err := c.admin.AlterUserSCRAMs(ctx, removals, upserts)
+	for i, change := range changes {
+		results[i] = cmp.Or(results[i], change.result(answers, err))
+	}
+	return results
+}
+
+// result returns why the change has failed, or nil if it has not.
+func (p PasswordChange) result(answers kadm.AlteredUserSCRAMs, err error) error {
+	verb := "set"
+	if p.IsRemoval {
+		verb = "remove"
+	}
+	doing := fmt.Sprintf("%s the %s password of user %s", verb, p.Mechanism, p.User)
 	if err != nil {
 		return wrapWithRight(doing, auth.Alter, err, "")
 	}
-	for _, a := range answers {
+	if a, ok := answers[p.User]; ok {
 		return wrapWithRight(doing, auth.Alter, a.Err, a.ErrMessage)
 	}
 	return refuse("%s: the answer does not name the user", doing)

@@ -249,3 +249,23 @@ func TestApplyWaitsForAQuotaOfTopicChanges(t *testing.T) {
 	// The quota allows 55 partitions at once, and the validation counts too.
 	applies(t, sh, "topics: [{name: a, partitions: 30}, {name: b, partitions: 1}]", 0, nil, "made 2 changes")
 }
+
+func TestApplyChangesManyUsersInFewRequests(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	sh.StartSecureBroker(t)
+	sh.Setenv("TEST_PASSWORD", "the first one")
+	for _, field := range []string{"passwordVariable: TEST_PASSWORD", "delete: true"} {
+		file := "users:\n"
+		for _, name := range strings.Fields("app1 app2 app3 app4 app5") {
+			file += "- {name: " + name + ", " + field + "}\n"
+		}
+		out, log, code := sh.Run(file, "apply", "-", "--prune", "--verbose")
+		if n := strings.Count(log, "response to AlterUserSCRAMCredentials"); code != 0 || n != 2 || !strings.Contains(out+log, "made 5 changes") {
+			t.Errorf("with %s: exit %d after %d requests, want 0 after one for each mechanism:\n%s", field, code, n, out)
+		}
+		if got := sh.Must(t, "", "user", "list"); strings.Contains(got, "app5") == (field == "delete: true") {
+			t.Errorf("with %s, the users are\n%s", field, got)
+		}
+	}
+}

@@ -54,7 +54,7 @@ const (
 func (c *Change) records() int {
 	switch {
 	case c.step == createUsers || c.step == setPasswords || c.step == removePasswords:
-		return maxBatchRecords // each user has requests of its own
+		return 50 // hashing the passwords counts toward the timeout of their batch
 	case c.step == setSchemaLevels || c.step == registerSchemas || c.step == deleteSubjects:
 		return maxBatchRecords // each has requests of its own, and may need the one before it
 	case c.step == deleteTopics || c.step == removeAllows || c.step == removeDenies:

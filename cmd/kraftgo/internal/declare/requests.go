@@ -44,11 +44,7 @@ func (c *Client) request(ctx context.Context, batch []*Change, validateOnly bool
 	case closeCluster, addDenies, addAllows, removeAllows, removeDenies:
 		return make([]error, len(batch)), c.alterACLs(ctx, batch)
 	}
-	results := make([]error, len(batch))
-	for i, change := range batch {
-		results[i] = c.alterUser(ctx, change)
-	}
-	return results, nil
+	return c.alterUsers(ctx, batch), nil
 }
 
 func nameOf(c *Change) string { return c.Name }
@@ -187,16 +183,24 @@ func (c *Client) alterACLs(ctx context.Context, batch []*Change) error {
 	return err
 }
 
-func (c *Client) alterUser(ctx context.Context, change *Change) (err error) {
-	for _, credential := range change.credentials {
-		if change.step != removePasswords {
-			err = c.cluster.SetPassword(ctx, change.Name, change.password, credential)
-		} else {
-			err = c.cluster.DeletePassword(ctx, change.Name, credential.Mechanism)
+// alterUsers sends a request for the first credential of each user, and then one for the second. The protocol
+// allows only one change of a user in a request.
+func (c *Client) alterUsers(ctx context.Context, batch []*Change) []error {
+	results := make([]error, len(batch))
+	for round := 0; ; round++ {
+		var changes []operate.PasswordChange
+		var indexes []int // of their users in batch
+		for i, change := range batch {
+			if round < len(change.credentials) && results[i] == nil {
+				changes = append(changes, operate.PasswordChange{User: change.Name, Password: change.password, Credential: change.credentials[round], IsRemoval: change.step == removePasswords})
+				indexes = append(indexes, i)
+			}
 		}
-		if err != nil {
-			return err
+		if len(changes) == 0 {
+			return results
+		}
+		for i, err := range c.cluster.ChangePasswords(ctx, changes...) {
+			results[indexes[i]] = err
 		}
 	}
-	return nil
 }
