@@ -173,4 +173,11 @@ func TestSchemasThatClientsMayMisreadAreNamed(t *testing.T) {
 	sh.Ends(t, 0, "message A { map<int32, bool> m = 1; message N {} }", "schema register s -", "behind a map: A.N")
 	sh.Ends(t, 0, "", "schema delete s 2")
 	sh.Ends(t, 0, "", "schema ambiguous", "s 2 2", "A.N", "declare it before the maps")
+	before := trafficOf(t, sh, "schema", "ambiguous")
+	for _, subject := range strings.Fields("a b c d e f g h") {
+		sh.Must(t, `"int"`, "schema", "register", subject, "-", "--type", "avro")
+	}
+	if after := trafficOf(t, sh, "schema", "ambiguous"); after.requests > before.requests+3 || after.output != before.output {
+		t.Errorf("with 8 more subjects, got %+v; want about the same as %+v", after, before)
+	}
 }

@@ -64,6 +64,9 @@ func findAmbiguous(c *cli.Context, registry *subjects.Client) ([]ambiguousVersio
 	if err != nil {
 		return nil, registries.WrapError(err, "list the subjects")
 	}
+	if c.Args().First() == "" { // Preload needs the whole list
+		registry = registry.Preload(c.Context, all, func(string) bool { return true })
+	}
 	list := []ambiguousVersion{}
 	for _, s := range all {
 		for _, listed := range s.Versions {
