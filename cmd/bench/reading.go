@@ -13,6 +13,7 @@ import (
 	"net/http/cookiejar"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -23,15 +24,24 @@ import (
 )
 
 // readingJobs are the commands, and the pages of the console, that read a cluster. In a command, TOPICS stands
-// for the names of all topics, and FILE for an export of the cluster.
+// for the names of all topics, FILE for an export of the cluster, SCHEMA for a file with a schema, and BUNDLE for a new file.
+//
+// Left out are those that read no cluster, and those that need a mirror, a bucket or Kafka Connect to show more than
+// that there is none.
 var readingJobs = []string{
 	"topic list", "topic list --details", "topic describe orders", "topic describe orders --details", "topic describe TOPICS", "topic describe TOPICS --details",
 	"group list", "group list --lag", "group describe group-1 --lag", "group describe --all", "group describe --all --lag", "group export group-1", "group skip group-1 orders:0",
 	"config get topic orders", "config get broker 1", "schema list", "schema show topic-1-value", "client list", "txn list", "txn hanging", "user list", "quota list",
 	"export", "apply FILE --dry-run", "cluster info", "cluster quorum", "cluster health", "cluster check", "cluster balance status", "cluster upgrade status",
 	"node list", "node describe 1", "reassign plan --spread", "reassign status", "mirror list", "consume orders --count 10 --from start",
+	"topic analyze orders", "topic compare orders", "topic trim orders --until end", "group reset group-1 --all-topics --to end", "group dead-letters queue",
+	"config diff broker 1 broker 2", "schema diff topic-0-value", "schema check SCHEMA --subject topic-0-value", "schema level", "schema mode", "schema ambiguous",
+	"client describe bench", "txn describe bench", "acl list", "acl can user-1 read topic topic-1", "quota resolve --user user-1", "cluster members", "cluster bundle --out BUNDLE",
+	"mirror status", "metrics scrape",
 	"/", "/topics", "/topics/orders", "/topics/topic-1", "/topics/orders/records", "/groups", "/group?name=group-1", "/schemas", "/subject?name=topic-1-value",
 	"/clients", "/brokers", "/broker?id=1", "/security", "/transactions", "/mirrors", "/backup",
+	"/topics/orders/record?partition=0&offset=1", "/topics/orders/download?partition=0&offset=1", "/topics/orders/export", "/topics/orders/analysis",
+	"/schema?id=1", "/subject/diff?name=topic-0-value", "/subject/check?name=topic-0-value", "/dead-letters?group=queue", "/client?id=bench",
 }
 
 const (
@@ -140,6 +150,10 @@ func (c *readCluster) runCommand(ctx context.Context, job string, out io.Writer)
 			args = append(args, numbered("topic-", 0, c.size)...)
 		case "FILE":
 			args = append(args, c.exportFile())
+		case "SCHEMA":
+			args = append(args, c.schemaFile())
+		case "BUNDLE":
+			args = append(args, filepath.Join(c.dir, fmt.Sprint("bundle-", time.Now().UnixNano())))
 		default:
 			args = append(args, word)
 		}

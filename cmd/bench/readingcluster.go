@@ -6,21 +6,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
 // All groups read the topic orders, each at other offsets. Each also reads a topic of its own, with one
-// partition, one record and a subject.
+// partition, one record, a subject and an ACL.
 const (
 	ordersPartitions = 6
 	ordersRecords    = 5000 // in each partition
@@ -59,16 +63,20 @@ func startReadCluster(binary string) (_ *readCluster, err error) {
 		if i > 0 {
 			args = []string{"join", "--seed", c.nodes[0].gossip}
 		}
-		if err := n.start(binary, append(args, "--client", listener, "--advertise", c.address, "--internal", "127.0.0.1:0", "--gossip", "127.0.0.1:0")...); err != nil {
+		if err := n.start(binary, append(args, "--client", listener, "--advertise", c.address, "--internal", "127.0.0.1:0", "--gossip", "127.0.0.1:0",
+			"--set", "cluster.acls=enforced", "--set", "super.users=User:ANONYMOUS")...); err != nil {
 			return nil, err
 		}
 		c.nodes = append(c.nodes, n)
 	}
-	c.client, err = kgo.NewClient(kgo.SeedBrokers(c.address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
+	c.client, err = kgo.NewClient(kgo.SeedBrokers(c.address), kgo.ClientID("bench"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
 		return nil, err
 	}
-	return c, c.fillOrders()
+	if err := c.fillOrders(); err != nil {
+		return nil, err
+	}
+	return c, c.addSingleItems()
 }
 
 func (c *readCluster) stop() {
@@ -83,6 +91,32 @@ func (c *readCluster) stop() {
 }
 
 func (c *readCluster) exportFile() string { return filepath.Join(c.dir, "cluster.yaml") }
+
+func (c *readCluster) schemaFile() string { return filepath.Join(c.dir, "schema.avsc") }
+
+// addSingleItems adds a share group with a dead letter topic, a transactional id, and an earlier version of the first subject.
+func (c *readCluster) addSingleItems() error {
+	ctx, cancel := context.WithTimeout(context.Background(), nodeLimit)
+	defer cancel()
+	if err := os.WriteFile(c.schemaFile(), []byte(`{"type":"record","name":"R0","fields":[{"name":"id","type":"long","default":0}]}`), 0o600); err != nil {
+		return err
+	}
+	for _, job := range []string{
+		"schema register topic-0-value SCHEMA", "topic create dlq.orders --config errors.deadletterqueue.group.enable=true",
+		"group reset queue --share --topic orders --to start --yes", "config set group queue errors.deadletterqueue.topic.name=dlq.orders",
+	} {
+		if err := c.runCommand(ctx, job, io.Discard); err != nil {
+			return fmt.Errorf("%s: %w", job, err)
+		}
+	}
+	producer, err := kgo.NewClient(kgo.SeedBrokers(c.address), kgo.TransactionalID("bench"))
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	_, _, err = producer.ProducerID(ctx)
+	return err
+}
 
 func numbered(prefix string, from, end int) (names []string) {
 	for i := from; i < end; i++ {
@@ -125,6 +159,17 @@ func (c *readCluster) grow(size int) error {
 			records = append(records, &kgo.Record{Topic: name, Value: make([]byte, orderBytes)})
 		}
 		if err := c.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+			return err
+		}
+		var acls []operate.ACL
+		for _, name := range names {
+			granted, err := syntax.ACLWords{Words: []string{strings.Replace(name, "topic", "user", 1), "read", "topic", name}}.ACLs()
+			if err != nil {
+				return err
+			}
+			acls = append(acls, granted...)
+		}
+		if err := operate.NewClient(c.client).AddACLs(ctx, acls...); err != nil {
 			return err
 		}
 		c.client.PurgeTopicsFromClient(names...) // or the client would ask for their metadata during a measurement
