@@ -25,7 +25,7 @@ func TestSpellingsOfOtherToolsWork(t *testing.T) {
 		{"group seek g --to-offset 2 --topics t --dry-run", "t 1 3 2"},
 		{"group seek g --to-earliest --execute", "t 1 3 0"},
 		{"group export g", "t,1,0"},
-		{"topic trim t -p 1 --offset 1", "t 1 0 1 nothing was deleted; --yes deletes"},
+		{"topic trim t -p 1 --offset 1", "t 1 0 1 warning: 1 group has not yet read all of these records: g nothing was deleted; --yes deletes"},
 		{"security user create u --password-file " + commandtest.WritePrivate(t, t.TempDir(), "u", "a long password"), ""},
 		{"acl add u read topic t", "User:u may read topic t"},
 		{"schema compatibility FULL", "FULL"},
