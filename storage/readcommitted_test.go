@@ -63,22 +63,6 @@ func TestReadCommittedDuringACleaning(t *testing.T) {
 	}
 }
 
-// BenchmarkReadCommitted reads a whole log of aborted transactions, 1 KB at a time.
-func BenchmarkReadCommitted(b *testing.B) {
-	for _, size := range []struct {
-		name string
-		n    int
-	}{{"2000", 2000}, {"20000", 20_000}} {
-		b.Run(size.name, func(b *testing.B) {
-			l, _ := testLog(b, testFS(b), &testCheckpointStore{}, Options{})
-			abortTransactions(b, l, size.n)
-			for b.Loop() {
-				readCommittedValues(b, l, 1000)
-			}
-		})
-	}
-}
-
 // readCommittedValues reads a log as a read_committed consumer does, maxBytes at a time. It returns
 // the newest value of each key, which is empty for a tombstone.
 func readCommittedValues(t testing.TB, l *Log, maxBytes int) map[string]string {

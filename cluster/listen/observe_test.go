@@ -69,29 +69,3 @@ func TestTimesOfARequest(t *testing.T) {
 		}
 	}
 }
-
-// BenchmarkTimes measures what the clock costs for each request.
-func BenchmarkTimes(b *testing.B) {
-	for name, observer := range map[string]Observer{"none": nil, "observed": discard{}} {
-		b.Run(name, func(b *testing.B) {
-			c := &Conn{listener: &Listener{opts: Options{Observer: observer}, started: time.Now()}}
-			batch := []*Request{{Conn: c}}
-			now := time.Now() // the writer reads the clock in any case
-			b.ReportAllocs()
-			for b.Loop() {
-				r := batch[0]
-				r.localEnd.Store(0)
-				r.beginTimes()
-				r.endLocalTime()
-				r.endRemoteTime()
-				c.observeBatch(batch, now)
-			}
-		})
-	}
-}
-
-// discard is an observer that does nothing.
-type discard struct{}
-
-func (discard) ObserveResponse(wire.APIKey, message.Response) {}
-func (discard) ObserveRequest(*Request, Times)                {}

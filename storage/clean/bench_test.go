@@ -1,7 +1,6 @@
 package clean
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/wire"
@@ -31,77 +30,6 @@ func benchLog(t testing.TB, valueBytes int, codec batch.Codec) (l *testLog, dirt
 		}
 	}
 	return l, dirty
-}
-
-func benchCases(run func(name string, valueBytes int, codec batch.Codec)) {
-	for _, codec := range []batch.Codec{batch.CodecNone, batch.CodecLZ4, batch.CodecZstd} {
-		for _, n := range []int{1 << 10, 20} {
-			run(fmt.Sprintf("value=%d/codec=%s", n, codec), n, codec)
-		}
-	}
-}
-
-// BenchmarkScan fills a map with the 50,000 keys that were written again. One operation is one
-// record.
-func BenchmarkScan(b *testing.B) {
-	benchCases(func(name string, valueBytes int, codec batch.Codec) {
-		b.Run(name, func(b *testing.B) {
-			l, dirty := benchLog(b, valueBytes, codec)
-			m := NewOffsetMap(128<<20, Seed{1, 2})
-			var s *Scanner
-			next := len(l.batches)
-			runBatches(b, func() batch.Header {
-				if next == len(l.batches) {
-					s = NewScanner(m, dirty, testPlainLimit)
-					for next = 0; l.batches[next].BaseOffset() < dirty; next++ {
-					}
-				}
-				h := l.batches[next]
-				next++
-				if isFull, err := s.ScanBatch(h); isFull || err != nil {
-					b.Fatalf("ScanBatch returned isFull %v, error %v; want false and no error", isFull, err)
-				}
-				return h
-			})
-		})
-	})
-}
-
-// BenchmarkFilter removes the older records of the keys that were written again. One operation is
-// one record.
-func BenchmarkFilter(b *testing.B) {
-	benchCases(func(name string, valueBytes int, codec batch.Codec) {
-		b.Run(name, func(b *testing.B) {
-			l, dirty := benchLog(b, valueBytes, codec)
-			m := scanKeys(b, l, dirty)
-			var f *Filter
-			next := len(l.batches)
-			runBatches(b, func() batch.Header {
-				if next == len(l.batches) {
-					f, next = NewFilter(m, Options{End: l.end, MaxPlainBytes: testPlainLimit}), 0
-				}
-				h := l.batches[next]
-				next++
-				if _, err := f.FilterBatch(h); err != nil {
-					b.Fatal(err)
-				}
-				return h
-			})
-		})
-	})
-}
-
-// runBatches calls next until the returned batches have at least b.N records together.
-func runBatches(b *testing.B, next func() batch.Header) {
-	b.ReportAllocs()
-	b.ResetTimer()
-	bytes, records := 0, 0
-	for records < b.N {
-		h := next()
-		bytes += len(h)
-		records += int(h.Count())
-	}
-	b.ReportMetric(float64(bytes)/1e6/b.Elapsed().Seconds(), "MB/s")
 }
 
 // scanKeys returns a map of the keys from the offset `dirty` on.

@@ -136,15 +136,3 @@ func TestAddSequenceContinuesAtZero(t *testing.T) {
 		}
 	}
 }
-
-func BenchmarkNext(b *testing.B) {
-	buf := sample(b)
-	b.ReportAllocs()
-	for b.Loop() {
-		h, _, err := Next(buf)
-		if err != nil {
-			b.Fatal(err)
-		}
-		h.SetBaseOffset(h.BaseOffset() + 1)
-	}
-}

@@ -58,15 +58,3 @@ func FuzzSharedPrefix(f *testing.F) {
 		}
 	})
 }
-
-func BenchmarkSharedPrefix(b *testing.B) {
-	var builder Builder
-	builder.Reset(Template{})
-	for range 100 {
-		_ = builder.Append(1, nil, make([]byte, 180), nil) // it fits
-	}
-	h, _ := builder.Finish()
-	for b.Loop() {
-		h.SharedPrefix(false)
-	}
-}

@@ -322,26 +322,6 @@ func FuzzDecompress(f *testing.F) {
 	})
 }
 
-func BenchmarkDecompress(b *testing.B) {
-	text := samples()["text 64K"]
-	for _, codec := range everyCodec[1:] {
-		packed, err := Compress(nil, text, codec, DefaultLevel)
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.Run(codec.String(), func(b *testing.B) {
-			b.SetBytes(int64(len(text)))
-			b.ReportAllocs()
-			dst := make([]byte, 0, len(text))
-			for b.Loop() {
-				if _, err := Decompress(dst, packed, codec, len(text)); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
-}
-
 // Gzip data always states its uncompressed size. Zstd data states it if it was compressed in a
 // single call, as Compress does.
 func TestClaimedSize(t *testing.T) {

@@ -54,8 +54,9 @@ const (
 	// After a measurement, a Monitor rests for restFactor times as long as the measurement took. So
 	// it is busy for at most 1/restFactor of the time.
 	restFactor = 100
-	// workPerOffset is the processor time for one offset, from BenchmarkGroupLag. A measurement that
-	// takes longer has waited, for a paused broker or a disk. Waiting earns no rest.
+	// workPerOffset is the processor time for one offset, as measured with 100 groups that lag in 1,000
+	// partitions. A measurement that takes longer has waited, for a paused broker or a disk. Waiting
+	// earns no rest.
 	workPerOffset = 5 * time.Microsecond
 	// slowResultGrace is how long the result of a slow measurement is used after the next one is due.
 	// Where all measurements are slow, no scrape would get a result otherwise.

@@ -226,17 +226,3 @@ func TestABrokerLeadsOnlyOnceItHasTheBestTime(t *testing.T) {
 		}
 	})
 }
-
-func BenchmarkNow(b *testing.B) {
-	c := New(nil)
-	b.Run("agreed", func(b *testing.B) {
-		for b.Loop() {
-			c.Now()
-		}
-	})
-	b.Run("time.Now", func(b *testing.B) {
-		for b.Loop() {
-			time.Now()
-		}
-	})
-}

@@ -266,22 +266,3 @@ func orderText(items int) []byte {
 		"labels":{"channel":"web","region":"eu-central"},"items":[` +
 		schematest.List(items, `{"sku":"SKU-1000<i>","title":"A cup with a handle, in blue","count":2,"weight":0.35,"price":12.99}`) + `]}`)
 }
-
-func BenchmarkValidate(b *testing.B) {
-	s := parse(b, order)
-	for _, items := range []int{2, 18} {
-		_, data, err := s.Encode("", orderText(items))
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.Run(fmt.Sprintf("%dB", len(data)), func(b *testing.B) {
-			b.ReportAllocs()
-			b.SetBytes(int64(len(data)))
-			for b.Loop() {
-				if err := s.Validate(nil, data); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
-}

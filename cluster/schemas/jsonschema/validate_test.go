@@ -2,7 +2,6 @@ package jsonschema
 
 import (
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"regexp"
 	"strings"
@@ -129,19 +128,6 @@ func TestValidateStaysWithinItsBounds(t *testing.T) {
 	}
 }
 
-func BenchmarkHostileRecords(b *testing.B) {
-	for _, c := range hostileRecords() {
-		s, data := parse(b, c.schema), []byte(c.data)
-		b.Run(c.name, func(b *testing.B) {
-			b.ReportAllocs()
-			b.SetBytes(int64(len(data)))
-			for b.Loop() {
-				schematest.CheckError(b, c.name, s.Validate(nil, data), c.want)
-			}
-		})
-	}
-}
-
 // The limit on steps leaves room for large schemas with small records.
 func TestManyAlternativesAreWithinTheBounds(t *testing.T) {
 	const event = `{"id":"1","n":1,"kind":"e7"}`
@@ -199,21 +185,5 @@ func TestAValidRecordNeedsNoAllocation(t *testing.T) {
 	}
 	if fewest > 0 {
 		t.Errorf("got %v allocations; want none", fewest)
-	}
-}
-
-func BenchmarkValidate(b *testing.B) {
-	s := parse(b, order)
-	for _, items := range []int{2, 20} {
-		data := orderText(items)
-		b.Run(fmt.Sprintf("%dB", len(data)), func(b *testing.B) {
-			b.ReportAllocs()
-			b.SetBytes(int64(len(data)))
-			for b.Loop() {
-				if err := s.Validate(nil, data); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
 	}
 }

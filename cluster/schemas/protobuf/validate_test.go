@@ -186,31 +186,6 @@ func TestMessagePaths(t *testing.T) {
 	}
 }
 
-func BenchmarkValidate(b *testing.B) {
-	s := parse(b, proto3+`import "google/protobuf/timestamp.proto";
-		message Order { string id = 1; int64 customer = 2; google.protobuf.Timestamp made = 3; string mail = 4; repeated Item items = 5;
-			map<string, string> labels = 6; repeated int32 codes = 7; bool is_paid = 8; }
-		message Item { string sku = 1; string title = 2; uint32 count = 3; double price = 4; }`)
-	const item = `{"sku": "SKU-12345", "title": "A blue coffee cup", "count": 2, "price": 12.5}`
-	for _, items := range []int{2, 21} {
-		path, data, err := s.Encode("", []byte(`{"id": "0b0e7a52-7d0c-4c3e-9d5c-3f1f6f1b2a77", "customer": 123456789, "made": "2024-10-04T10:00:00.123Z",
-			"mail": "someone@example.com", "labels": {"region": "eu-west", "via": "web"}, "codes": [1, 200, 30000], "isPaid": true,
-			"items": [`+strings.Repeat(item+",", items-1)+item+`]}`))
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.Run(fmt.Sprintf("%dB", len(data)), func(b *testing.B) {
-			b.SetBytes(int64(len(data)))
-			b.ReportAllocs()
-			for b.Loop() {
-				if err := s.Validate(path, data); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
-}
-
 func TestARequiredEnumNeedsAKnownNumber(t *testing.T) {
 	const (
 		proto2  = `syntax = "proto2"; enum E { A = 1; B = -1; } message M { required E e = 1; optional E o = 2; }`

@@ -58,28 +58,6 @@ func TestAResolverRemembersFewClients(t *testing.T) {
 	}
 }
 
-func BenchmarkResolve(b *testing.B) {
-	s := metadata.NewState()
-	records := []metadata.Record{&metadata.Cluster{ID: "c"}, &metadata.QuotaRecord{Entity: metadata.QuotaEntity{ClientID: part("*")}, Key: ProduceBytes, Value: 1}}
-	if _, err := s.Apply(1, 1, metadata.Command{Term: 1, Records: records}); err != nil {
-		b.Fatal(err)
-	}
-	r, image := NewResolver(ProduceBytes), s.Image()
-	for what, resolve := range map[string]func() (Limit, bool){
-		"remembered": func() (Limit, bool) { return r.Resolve(image, "ann", "app") },
-		"looked-up":  func() (Limit, bool) { return Resolve(image, ProduceBytes, "ann", "app") },
-	} {
-		b.Run(what, func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				if _, ok := resolve(); !ok {
-					b.Fatal("no limit, want one")
-				}
-			}
-		})
-	}
-}
-
 // Every request with records needs the limit of its client. So the call that returns a remembered
 // limit must not allocate memory.
 func TestARememberedLimitCostsNoAllocation(t *testing.T) {

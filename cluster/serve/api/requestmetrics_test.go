@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
-	"github.com/kraftgo/kraftgo/cluster/listen"
-	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -82,18 +80,4 @@ func TestAWaitIsPartOfTheTotalTime(t *testing.T) {
 	if got["totaltimems_count FetchConsumer"] != 1 {
 		t.Errorf("%v fetches were measured, want 1", got["totaltimems_count FetchConsumer"])
 	}
-}
-
-// BenchmarkObserve measures what it costs to count a request with its times and its response.
-func BenchmarkObserve(b *testing.B) {
-	m := metrics.New(Keys()).RequestObserver()
-	response := &message.ProduceResponse{Topics: []message.ProduceResponseTopic{{Partitions: make([]message.ProduceResponsePartition, 6)}}}
-	response.Topics[0].Partitions[5].ErrorCode = wire.ErrNotLeaderOrFollower
-	withRequest(b, func(r *listen.Request) {
-		b.ReportAllocs()
-		for b.Loop() {
-			m.ObserveResponse(message.KeyProduce, response)
-			m.ObserveRequest(r, listen.Times{Local: 30 * time.Microsecond, Remote: time.Millisecond, Send: 10 * time.Microsecond})
-		}
-	})
 }

@@ -193,24 +193,3 @@ func TestNoQuotaIsLookedUpForBrokers(t *testing.T) {
 		t.Fatal(err)
 	}
 }
-
-// BenchmarkMeasureWork measures how much longer each request takes because of the quota for request
-// time.
-func BenchmarkMeasureWork(b *testing.B) {
-	for _, c := range []struct{ name, key string }{{"no-quota", ""}, {"another-quota", quota.ProduceBytes}, {"limited", quota.RequestPercentage}} {
-		b.Run(c.name, func(b *testing.B) {
-			broker := newTestBroker(b)
-			broker.change(&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfClientIdentities})
-			if c.key != "" {
-				broker.setQuota(c.key, 1e9)
-			}
-			withRequest(b, func(r *listen.Request) {
-				b.ReportAllocs()
-				for b.Loop() {
-					broker.measureWork(r)
-					r.ChargeWork()
-				}
-			})
-		})
-	}
-}
