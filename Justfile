@@ -295,11 +295,6 @@ bench-sick *ARGS: build
 bench-flood *ARGS: build
     go run ./cmd/bench flood -kraftgo bin/kraftgo {{ARGS}}
 
-# CPU and memory of idle clusters of three with 1,000 partitions (needs Java and Maven)
-[group('benchmarks')]
-bench-idle *ARGS: build
-    go run ./cmd/bench idle -kraftgo bin/kraftgo {{ARGS}}
-
 # a light load of Java clients beside 1,500 and 10,000 idle partitions (needs Java and Maven)
 [group('benchmarks')]
 bench-sparse *ARGS: build

@@ -17,33 +17,17 @@ import (
 	"time"
 )
 
-// backupCommand measures what a backup costs producers, and how fast it and a restore are. The bucket is a directory.
+// backupCommand measures how fast a backup and a restore are. The bucket is a directory.
 // A second restore reads it through a server that is slow, and breaks transfers off.
 func backupCommand(args []string) error {
 	flags := flag.NewFlagSet("backup", flag.ContinueOnError)
 	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
-	pairs := flags.Int("pairs", 3, "pairs of runs with and without a backup")
-	seconds := flags.Int("seconds", 120, "of each of these runs")
-	interval := flags.Duration("interval", 30*time.Second, "between the points of these runs")
 	buckets := flags.String("buckets", "", "a directory for the buckets, which should be on another disk than the nodes' data")
 	sizes := flags.String("gb", "0.5,5", "the sizes in GB that are backed up and restored")
 	delay := flags.Duration("delay", 100*time.Millisecond, "of each request of the second restore")
 	breakEvery := flags.Int64("break-every", 20, "one of so many of its downloads breaks off; 0: none")
 	if err := flags.Parse(args); err != nil {
 		return err
-	}
-	for pair := range *pairs {
-		for _, isOn := range []bool{pair%2 == 1, pair%2 == 0} {
-			if err := withBucket(*buckets, func(dir, bucket, key string) error {
-				var args []string
-				if isOn {
-					args = []string{"--bucket", bucket, "--bucket-key-file", key, "--set", fmt.Sprint("cluster.bucket.interval.ms=", interval.Milliseconds())}
-				}
-				return measureBackupLatency(*binary, dir, bucket, *seconds, args)
-			}); err != nil {
-				return err
-			}
-		}
 	}
 	for size := range strings.FieldsFuncSeq(*sizes, func(r rune) bool { return r == ',' }) {
 		gigabytes, err := strconv.ParseFloat(size, 64)
@@ -77,20 +61,9 @@ func withBucket(parent string, f func(dir, bucket, key string) error) error {
 	return f(dir, bucket, dir+"/key")
 }
 
-func countPoints(bucket, kind string) int {
-	names, _ := filepath.Glob(bucket + "/points/*-" + kind) // the pattern is valid
-	return len(names)
-}
-
-func measureBackupLatency(binary, dir, bucket string, seconds int, args []string) error {
-	b, err := startKraftgoCluster(binary, dir+"/node", 3, args...)
-	if err != nil {
-		return err
-	}
-	m, err := b.run(-1, "acks", "-size", "1024", "-rate", "20000", "-replicas", "3", "-seconds", strconv.Itoa(seconds))
-	fmt.Printf("backup %t: p50 %.1f ms, p99 %.1f ms, p99.9 %.1f ms, broker CPU %.1f s; %d exact points, %d loose\n",
-		args != nil, m.P50, m.P99, m.P999, m.BrokerCPU, countPoints(bucket, "exact"), countPoints(bucket, "loose"))
-	return errors.Join(err, b.stop())
+func hasExactPoint(bucket string) bool {
+	names, _ := filepath.Glob(bucket + "/points/*-exact") // the pattern is valid
+	return len(names) > 0
 }
 
 func measureBackupSpeed(binary, dir string, troubled *breakingBucket, key string, gigabytes float64) error {
@@ -119,7 +92,7 @@ func measureBackupSpeed(binary, dir string, troubled *breakingBucket, key string
 		return err
 	}
 	seconds, peak, err := run(dir+"/old", func(*broker) error {
-		for end := time.Now().Add(time.Hour); countPoints(bucket, "exact") == 0; pause(50 * time.Millisecond) {
+		for end := time.Now().Add(time.Hour); !hasExactPoint(bucket); pause(50 * time.Millisecond) {
 			if time.Now().After(end) {
 				return errors.New("there is no exact point after an hour")
 			}

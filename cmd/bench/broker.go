@@ -280,9 +280,6 @@ func cpuOf(pid int) (float64, error) {
 	return (user + system) / ticksPerSecond, errors.Join(err1, err2)
 }
 
-// residentBytes returns the memory of a process in bytes, as proportional set size.
-func residentBytes(pid int) (int64, error) { return memoryOf(pid, "Pss") }
-
 // memoryOf returns a field of smaps_rollup in bytes.
 func memoryOf(pid int, field string) (int64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))

@@ -17,11 +17,11 @@ import (
 
 // node is one process of a kraftgo cluster.
 type node struct {
-	id                       int32
-	client, gossip, registry string // addresses of the listeners, HOST:PORT
-	dir, log                 string // data directory, and the file for the standard error output
-	cmd                      *exec.Cmd
-	child                    *launch.Process
+	id             int32
+	client, gossip string // addresses of the listeners, HOST:PORT
+	dir, log       string // data directory, and the file for the standard error output
+	cmd            *exec.Cmd
+	child          *launch.Process
 
 	admin    string        // address of the admin listener
 	logLevel string        // "": warn
@@ -52,7 +52,7 @@ func (n *node) start(binary string, args ...string) error {
 	}
 	ready := launch.Fields(line)
 	id, err := strconv.ParseInt(ready["broker"], 10, 32)
-	n.id, n.client, n.gossip, n.admin, n.registry = int32(id), ready["client"], ready["gossip"], ready["admin"], ready["registry"]
+	n.id, n.client, n.gossip, n.admin = int32(id), ready["client"], ready["gossip"], ready["admin"]
 	return err
 }
 

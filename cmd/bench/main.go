@@ -7,7 +7,6 @@
 //	bench produce -b ADDR ...    load one broker, print one JSON line
 //	bench consume -b ADDR ...    read a topic from its start
 //	bench e2e -b ADDR ...        write records at an even rate, and measure how long each takes to reach a consumer
-//	bench acks -b ADDR ...       write records at an even rate, and measure how long each takes to be acknowledged
 //	bench writers -b ADDR ...    many connections that each write one record at a time
 //	bench readers -b ADDR ...    many connections that wait at the end of one partition
 //	bench commits -b ADDR ...    many connections that each commit one offset at a time
@@ -24,9 +23,7 @@
 //	bench zones [-rows A,B]      the bytes between three zones, with follower fetching and through a bucket, beside Kafka
 //	bench zones -outages A,B     the pause of consumers whose follower is killed, suspended or removed
 //	bench sick                   make one node of three slow, and print when producers have their usual latency again
-//	bench sick -harmless         conditions under which no node may be set aside, and whether one was
 //	bench flood [-loads A,B]     careless clients against three small nodes: memory, health, and what other clients see
-//	bench idle [-partitions N]   CPU and memory of clusters that hold partitions to which nothing is written
 //	bench scale [-nodes N]       a large cluster of real nodes: its start, idle CPU and memory, and failovers
 //	bench sparse                 CPU and latency of a light load of Java clients, beside thousands of idle partitions
 //	bench growth                 how long one node takes with more and more topics, offsets, groups and members
@@ -39,9 +36,8 @@
 //	bench schemas                lookups, registrations and failover of the schema registry; the cost of validating records
 //	bench footprint              start-up times, idle memory and binary size of kraftgo
 //
-// The commands e2e and acks do not wait for a response before they send the next record (open
-// loop). They measure from the moment at which a record was due to be sent, even if the client sent
-// it later.
+// The load e2e does not wait for a response before it sends the next record (open loop). It measures
+// from the moment at which a record was due to be sent, even if the client sent it later.
 //
 // With -tls CA.pem, the commands with -b connect with TLS, and trust the authority in that file.
 //
@@ -66,7 +62,7 @@ import (
 
 func main() {
 	commands := map[string]func([]string) error{
-		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "acks": acksCommand, "footprint": footprintCommand, "idle": idleCommand, "scale": scaleCommand, "growth": growthCommand,
+		"produce": produceCommand, "consume": consumeCommand, "e2e": endToEndCommand, "compare": compareCommand, "failover": failoverCommand, "footprint": footprintCommand, "scale": scaleCommand, "growth": growthCommand,
 		"shares": sharesCommand, "backup": backupCommand, "tiering": tieringCommand, "schemas": schemasCommand,
 		"writers": writersCommand, "readers": readersCommand, "commits": commitsCommand, "catch-up": catchUpCommand, "reading": readingCommand, "sick": sickCommand, "flood": floodCommand,
 		"libraries": librariesCommand, "franz-go-pauses": franzCommand, "headline": headlineCommand, "perf-test": perfTestCommand, "transact": transactCommand, "clouddisk": cloudDiskCommand,
@@ -74,7 +70,7 @@ func main() {
 		"records": recordsCommand,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|acks|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|zones|sick|flood|footprint|idle|scale|sparse|growth|reading|shares|workers|records|backup|tiering|schemas [flags]")
+		fmt.Fprintln(os.Stderr, "usage: bench headline|perf-test|transact|produce|consume|e2e|writers|readers|commits|catch-up|compare|clouddisk|failover|libraries|zones|sick|flood|footprint|scale|sparse|growth|reading|shares|workers|records|backup|tiering|schemas [flags]")
 		os.Exit(1)
 	}
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {

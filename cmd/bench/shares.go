@@ -18,7 +18,6 @@ type shareBench struct {
 	binary, script, memoryDir    string
 	pairs, records, fetchRecords int
 	runs, kafkaRuns              int
-	groups, inFlight             int
 	warm, length                 time.Duration
 	awaitQuiet                   bool
 	groupsMade                   int
@@ -31,7 +30,7 @@ func sharesCommand(args []string) error {
 	flags.StringVar(&s.binary, "kraftgo", "", "path of the kraftgo binary")
 	flags.StringVar(&s.script, "peer", "cluster/tests/e2e/peer", "path of the script that runs Apache Kafka")
 	flags.StringVar(&s.memoryDir, "memory", "/dev/shm", "a folder whose files are in memory")
-	flags.IntVar(&s.pairs, "pairs", 3, "how often each rate and each cost is measured")
+	flags.IntVar(&s.pairs, "pairs", 3, "how often each rate is measured")
 	flags.IntVar(&s.records, "records", 300_000, "records of a topic that groups read")
 	flags.IntVar(&s.fetchRecords, "fetch", 500, "records that a fetch asks for; 500 is the default of clients")
 	flags.DurationVar(&s.warm, "warm", 40*time.Second, "how long Kafka runs the loads before it is measured; kraftgo runs them for a tenth of that")
@@ -39,25 +38,23 @@ func sharesCommand(args []string) error {
 	flags.BoolVar(&s.awaitQuiet, "quiet", true, "wait before each measurement of a rate until other processes use hardly any CPU time")
 	flags.IntVar(&s.runs, "runs", 3, "how many outages of each kind to measure; three runs kill each broker once")
 	flags.IntVar(&s.kafkaRuns, "peer-runs", 1, "the same for Apache Kafka")
-	flags.IntVar(&s.groups, "groups", 200, "groups, which are compared with ten times as many")
-	flags.IntVar(&s.inFlight, "in-flight", 1000, "records in flight in each partition, which are compared with ten times as many; 100 to 1000")
-	only := flags.String("only", "memory,disk,failover,growth", "the measurements")
+	only := flags.String("only", "memory,disk,failover", "the measurements")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	measurements := map[string]func() error{
 		"memory":   func() error { return s.measureRates("in memory", s.memoryDir) },
 		"disk":     func() error { return s.measureRates("on the disk, where kraftgo syncs and Kafka does not", "") },
-		"failover": s.measureFailovers, "growth": s.measureGrowth,
+		"failover": s.measureFailovers,
 	}
 	names := strings.Split(*only, ",")
 	switch {
 	case slices.ContainsFunc(names, func(name string) bool { return measurements[name] == nil }):
-		return fmt.Errorf("-only %s: want some of memory, disk, failover and growth", *only)
+		return fmt.Errorf("-only %s: want some of memory, disk and failover", *only)
 	case s.binary == "":
 		return errors.New("-kraftgo: the path of the binary is needed; 'just bench-shares' builds it and gives it")
-	case min(s.pairs, s.records, s.fetchRecords, s.groups) < 1 || s.length <= 0 || s.inFlight < 100 || s.inFlight > 1000:
-		return errors.New("want -pairs, -records, -fetch, -groups and -measure above 0, and -in-flight from 100 to 1000")
+	case min(s.pairs, s.records, s.fetchRecords) < 1 || s.length <= 0:
+		return errors.New("want -pairs, -records, -fetch and -measure above 0")
 	}
 	fmt.Println("The client of both brokers sends raw ShareFetch requests, each of which accepts the records of the one before. It does not decode the records, which have 1 KiB, in batches of 16 KiB.")
 	for _, name := range names {

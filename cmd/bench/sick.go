@@ -30,7 +30,7 @@ type sickBench struct {
 	settings                                  []string
 	partitions, rate                          int
 	warmUp, before, duration, window, timeout time.Duration
-	isHarmless, isVerbose                     bool
+	isVerbose                                 bool
 }
 
 // sickCase is a row of the table. Each is measured by a process in namespaces of its own, for the
@@ -43,11 +43,9 @@ type sickCase struct {
 // sickCaseVariable passes a sickCase to its process, as JSON.
 const sickCaseVariable = "BENCH_SICK_CASE"
 
-func conditionNames(isHarmless bool) (names []string) {
+func conditionNames() (names []string) {
 	for _, c := range conditions {
-		if c.isHarmless == isHarmless {
-			names = append(names, c.name)
-		}
+		names = append(names, c.name)
 	}
 	return names
 }
@@ -60,8 +58,7 @@ func (b *sickBench) parse(args []string) error {
 	flags := flag.NewFlagSet("sick", flag.ContinueOnError)
 	flags.StringVar(&b.binary, "kraftgo", "", "path of the kraftgo binary, which also reports the health of Kafka")
 	flags.StringVar(&b.script, "peer", "cluster/tests/e2e/peer", "path of the script that fetches Apache Kafka")
-	flags.BoolVar(&b.isHarmless, "harmless", false, "apply the conditions under which no node may be set aside, to kraftgo alone")
-	flags.StringVar(&b.faults, "faults", "", "some of "+strings.Join(conditionNames(false), ",")+"; with -harmless, of "+strings.Join(conditionNames(true), ",")+" (default all)")
+	flags.StringVar(&b.faults, "faults", strings.Join(conditionNames(), ","), "the faults, with commas between them")
 	flags.StringVar(&b.victims, "victims", "broker,controller", "which node has the fault")
 	flags.StringVar(&b.programs, "programs", "kraftgo,kafka", "which brokers to measure")
 	flags.StringVar(&b.logs, "logs", "", "keep the logs of the nodes in this directory")
@@ -69,7 +66,7 @@ func (b *sickBench) parse(args []string) error {
 	flags.IntVar(&b.rate, "rate", 50, "records a second to each partition")
 	flags.DurationVar(&b.warmUp, "warm-up", 2*time.Second, "how long to write before anything is measured; Kafka gets 20 s more, for its compiler")
 	flags.DurationVar(&b.before, "before", 4*time.Second, "how long to measure before the fault")
-	flags.DurationVar(&b.duration, "for", 0, "how long to measure during the fault (default 25s; with -harmless, 10m)")
+	flags.DurationVar(&b.duration, "for", 25*time.Second, "how long to measure during the fault")
 	flags.DurationVar(&b.window, "window", 3*time.Second, "the time that one p90 covers")
 	flags.DurationVar(&b.timeout, "timeout", 500*time.Millisecond, "how long a broker may take for a produce request; the client waits 250 ms more")
 	flags.BoolVar(&b.isVerbose, "v", false, "also print when the fault began, and the p90 of each window, to standard error")
@@ -80,12 +77,6 @@ func (b *sickBench) parse(args []string) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if b.isHarmless {
-		b.programs = "kraftgo"
-		b.duration = cmp.Or(b.duration, 10*time.Minute)
-	}
-	b.duration = cmp.Or(b.duration, 25*time.Second)
-	b.faults = cmp.Or(b.faults, strings.Join(conditionNames(b.isHarmless), ","))
 	switch {
 	case b.binary == "":
 		return errors.New("give -kraftgo PATH")
@@ -96,7 +87,7 @@ func (b *sickBench) parse(args []string) error {
 	case os.Getuid() != 0:
 		return errors.New("run this as root, since it makes network namespaces")
 	}
-	return errors.Join(checkChoices(b.faults, conditionNames(b.isHarmless)...), checkChoices(b.victims, "broker", "controller"), checkChoices(b.programs, "kraftgo", "kafka"))
+	return errors.Join(checkChoices(b.faults, conditionNames()...), checkChoices(b.victims, "broker", "controller"), checkChoices(b.programs, "kraftgo", "kafka"))
 }
 
 func checkChoices(list string, known ...string) error {
@@ -110,11 +101,7 @@ func checkChoices(list string, known ...string) error {
 
 func (b *sickBench) cases() (all []sickCase) {
 	for name := range strings.SplitSeq(b.faults, ",") {
-		victims := b.victims
-		if conditionNamed(name).isForAll {
-			victims = "all"
-		}
-		for victim := range strings.SplitSeq(victims, ",") {
+		for victim := range strings.SplitSeq(b.victims, ",") {
 			for program := range strings.SplitSeq(b.programs, ",") {
 				all = append(all, sickCase{Condition: name, Victim: victim, Program: program})
 			}
@@ -222,10 +209,7 @@ func (c *sickCluster) measure() error {
 	})
 	found := <-findings
 	aside, err := c.describeSettingAside(found)
-	victim := c.Victim
-	if victim != "all" {
-		victim += fmt.Sprint(" ", c.victim.id)
-	}
+	victim := fmt.Sprint(c.Victim, " ", c.victim.id)
 	fmt.Printf("| %s | %s | %s | %s | %s | %s | %s |\n", c.Condition, victim, c.Program, r, lost, aside, formatFindings(found))
 	if c.isVerbose {
 		var millis []int64

@@ -6,24 +6,15 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
-	"os"
-	"os/exec"
-	"runtime"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-
-	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
 
 // condition is something that 'bench sick' does to a cluster.
 type condition struct {
-	name       string
-	isHarmless bool // no node may be set aside for it
-	isForAll   bool // it has no victim
+	name string
 	// apply keeps the condition up until ctx ends, and then undoes it.
 	apply func(ctx context.Context, c *sickCluster) error
 }
@@ -35,10 +26,6 @@ var conditions = []condition{
 	{name: "throttled", apply: throttleProcess},
 	{name: "packet-loss", apply: badLink{loss: 0.2}.apply},
 	{name: "blocked-log", apply: blockLog},
-	{name: "full-load", isHarmless: true, isForAll: true, apply: loadFully},
-	{name: "shared-stalls", isHarmless: true, isForAll: true, apply: stallAllDisks},
-	{name: "distant", isHarmless: true, apply: badLink{delay: 35 * time.Millisecond}.apply},
-	{name: "rolling-restart", isHarmless: true, isForAll: true, apply: restartInTurn},
 }
 
 func slowSyncs(delay time.Duration) func(context.Context, *sickCluster) error {
@@ -84,68 +71,5 @@ func blockLog(ctx context.Context, c *sickCluster) error {
 	go func() { _, _ = new(tls.Dialer).DialContext(ctx, "tcp", m.address(sickClientPort)) }()
 	_, _ = kadm.NewClient(c.client).AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400000")}}, sickTopic)
 	<-ctx.Done()
-	return nil
-}
-
-// loadFully writes as fast as the cluster can, beside a busy loop for each processor. The topics are
-// deleted in turn, or the disk would fill up.
-func loadFully(ctx context.Context, c *sickCluster) error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	for range runtime.NumCPU() {
-		if err := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done").Start(); err != nil { // killed when ctx ends
-			return err
-		}
-	}
-	for round := 0; ; round++ {
-		topic := fmt.Sprint("load", round)
-		out, err := exec.CommandContext(ctx, self, "produce", "-b", strings.Join(c.seeds, ","), "-topic", topic, "-replicas", "3", "-records", "3000000").CombinedOutput()
-		if err == nil {
-			_, err = kadm.NewClient(c.client).DeleteTopic(ctx, topic)
-		}
-		if ctx.Err() != nil {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("load the cluster: %w: %s", err, out)
-		}
-	}
-}
-
-// stallAllDisks holds the syncs of all machines at the same times, as storage does that they share.
-func stallAllDisks(ctx context.Context, c *sickCluster) error {
-	stalls := []time.Duration{500 * time.Millisecond, 2 * time.Second, 8 * time.Second}
-	for i := 0; ctx.Err() == nil; i++ {
-		for _, m := range c.machines {
-			m.syncs.held.Lock()
-		}
-		backoff.Sleep(ctx, stalls[i%len(stalls)])
-		for _, m := range c.machines {
-			m.syncs.held.Unlock()
-		}
-		backoff.Sleep(ctx, 4*time.Second)
-	}
-	return nil
-}
-
-// restartInTurn restarts one node after the other. Each is away for long enough to have records to
-// catch up on, and the next follows when the cluster is well.
-func restartInTurn(ctx context.Context, c *sickCluster) error {
-	for i := 0; ctx.Err() == nil; i++ {
-		m := c.machines[i%len(c.machines)]
-		if err := errors.Join(m.process.Process.Signal(syscall.SIGTERM), m.process.Wait()); err != nil {
-			return fmt.Errorf("stop node %d: %w", m.id, err)
-		}
-		backoff.Sleep(ctx, 3*time.Second)
-		if err := c.startNode(m, "start"); err != nil {
-			return err
-		}
-		if err := c.awaitHealth(); err != nil {
-			return err
-		}
-		backoff.Sleep(ctx, 5*time.Second)
-	}
 	return nil
 }

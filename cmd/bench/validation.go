@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"fmt"
 	"strings"
 	"time"
@@ -30,6 +31,20 @@ var orderSchemas = map[schema.Format]string{
 	schema.Protobuf: `syntax = "proto3"; message Order { int64 id = 1; string customer = 2; string note = 3; repeated Item items = 4; } message Item { string sku = 1; int32 count = 2; double price = 3; }`,
 	schema.JSON: `{"type":"object","required":["id","customer"],"properties":{"id":{"type":"integer"},"customer":{"type":"string"},"note":{"type":"string"},
 		"items":{"type":"array","items":{"type":"object","properties":{"sku":{"type":"string"},"count":{"type":"integer"},"price":{"type":"number"}}}}}}`,
+}
+
+// schemasCommand measures what the validation of records costs a broker.
+func schemasCommand(args []string) error {
+	flags := flag.NewFlagSet("schemas", flag.ContinueOnError)
+	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
+	runs := flags.Int("runs", 5, "runs of each validation")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if *runs < 1 {
+		return errors.New("-runs must be above 0")
+	}
+	return inTempDir("", func(dir string) error { return measureValidation(*binary, dir+"/v", *runs) })
 }
 
 // measureValidation prints the broker's CPU for a record with each kind of validation. The records are not synced.
