@@ -84,7 +84,8 @@ func (b *cloudBench) parse(args []string) error {
 		}
 	}
 	flags := flag.NewFlagSet("clouddisk", flag.ContinueOnError)
-	programs := flags.String("programs", "bin/kraftgo,kafka", "paths of kraftgo binaries, and the word kafka, with commas between them")
+	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
+	programs := flags.String("programs", "kraftgo,kafka", programsUsage)
 	rows := flags.String("rows", strings.Join(names, ","), "the loads, with commas between them")
 	fileSystems := flags.String("fs", "xfs,ext4", "the file systems, with commas between them")
 	flags.IntVar(&b.runs, "runs", 3, "how often each program runs each load")
@@ -121,13 +122,26 @@ func (b *cloudBench) parse(args []string) error {
 	for name := range strings.SplitSeq(*rows, ",") {
 		b.rows = append(b.rows, cloudRows[slices.Index(names, name)])
 	}
-	b.programs = strings.Split(*programs, ",")
+	b.programs = splitPrograms(*programs, *binary)
 	b.fileSystems = strings.Split(*fileSystems, ",")
 	b.length = time.Duration(*seconds * float64(time.Second))
 	if *fillsMemory {
 		b.ballast = &ballast{}
 	}
 	return nil
+}
+
+const programsUsage = "which brokers to measure, with commas between them: kraftgo, kafka, or the path of another kraftgo"
+
+// splitPrograms returns the items of -programs, with the path of the binary for the word kraftgo.
+func splitPrograms(list, binary string) []string {
+	programs := strings.Split(list, ",")
+	for i, program := range programs {
+		if program == "kraftgo" {
+			programs[i] = binary
+		}
+	}
+	return programs
 }
 
 // check refuses what would otherwise fail only minutes later.
@@ -146,7 +160,7 @@ func (b *cloudBench) check() error {
 				return fmt.Errorf("fetch Kafka with the script of -peer: %w", err)
 			}
 		} else if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("%w; give -programs the paths of kraftgo binaries, or the word kafka", err)
+			return fmt.Errorf("%w; give -kraftgo the path of the binary, and -programs kraftgo, kafka or other paths", err)
 		}
 	}
 	return nil

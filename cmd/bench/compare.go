@@ -128,7 +128,7 @@ func compareCommand(args []string) (err error) {
 		return err
 	}
 	if *binary == "" {
-		return errors.New("-kraftgo: the path of the binary is needed; 'just bench' builds it and gives it")
+		return errors.New("-kraftgo: the path of the binary is needed; 'just bench compare' builds it and gives it")
 	}
 	if *pairs < 1 || *rest < 0 {
 		return fmt.Errorf("-pairs %d, -rest %s: want at least one pair, and a rest that is not negative", *pairs, *rest)

@@ -62,7 +62,7 @@ func headlineCommand(args []string) (err error) {
 		return err
 	}
 	if *binary == "" {
-		return errors.New("-kraftgo: the path of the binary is needed; 'just bench-headline' builds it and gives it")
+		return errors.New("-kraftgo: the path of the binary is needed; 'just bench headline' builds it and gives it")
 	}
 	if h.pairs < 1 || h.runs < 1 || h.scale <= 0 {
 		return errors.New("-pairs, -runs and -scale must be above 0")

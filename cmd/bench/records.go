@@ -52,7 +52,7 @@ func recordsCommand(args []string) error {
 	}
 	kraftgo, err := filepath.Abs(*binary)
 	if _, kcatErr := exec.LookPath("kcat"); err != nil || kcatErr != nil || *binary == "" || *count < 1 || *runs < 1 {
-		return errors.New("want kcat, -kraftgo, which 'just bench-records' gives, and -records and -runs above 0")
+		return errors.New("want kcat, -kraftgo, which 'just bench records' gives, and -records and -runs above 0")
 	}
 	return inTempDir("", func(dir string) (err error) {
 		nodes, err := startNodes(kraftgo, dir+"/data", numberedDirs(dir+"/data", 1))

@@ -52,7 +52,7 @@ func sharesCommand(args []string) error {
 	case slices.ContainsFunc(names, func(name string) bool { return measurements[name] == nil }):
 		return fmt.Errorf("-only %s: want some of memory, disk and failover", *only)
 	case s.binary == "":
-		return errors.New("-kraftgo: the path of the binary is needed; 'just bench-shares' builds it and gives it")
+		return errors.New("-kraftgo: the path of the binary is needed; 'just bench shares' builds it and gives it")
 	case min(s.pairs, s.records, s.fetchRecords) < 1 || s.length <= 0:
 		return errors.New("want -pairs, -records, -fetch and -measure above 0")
 	}

@@ -35,7 +35,8 @@ type sparseBench struct {
 func sparseCommand(args []string) (err error) {
 	var b sparseBench
 	flags := flag.NewFlagSet("sparse", flag.ContinueOnError)
-	programs := flags.String("programs", "bin/kraftgo", "paths of kraftgo binaries, and the word kafka, with commas between them")
+	binary := flags.String("kraftgo", "", "path of the kraftgo binary")
+	programs := flags.String("programs", "kraftgo", programsUsage)
 	idle := flags.String("idle", "0,1500,10000", "rising numbers of idle partitions, with commas between them")
 	runs := flags.Int("runs", 3, "how often each program runs")
 	flags.DurationVar(&b.length, "for", 8*time.Second, "how long each number of partitions is measured")
@@ -62,7 +63,7 @@ func sparseCommand(args []string) (err error) {
 	}
 	defer func() { err = errors.Join(err, b.java.close()) }()
 	fmt.Print(sparseMethod)
-	order := strings.Split(*programs, ",")
+	order := splitPrograms(*programs, *binary)
 	for range *runs {
 		for _, program := range order {
 			if err := b.run(program); err != nil {

@@ -88,7 +88,7 @@ func workersCommand(args []string) error {
 	loads := slices.DeleteFunc(slices.Clone(workLoads), func(l workLoad) bool { return !slices.Contains(names, l.name) })
 	events := slices.DeleteFunc(slices.Clone(workEvents), func(e workEvent) bool { return !slices.Contains(names, e.name) })
 	if *binary == "" || *runs < 1 || len(loads)+len(events) != len(names) {
-		return fmt.Errorf("want -kraftgo, which 'just bench-workers' gives, -runs above 0, and -rows from %s", flags.Lookup("rows").DefValue)
+		return fmt.Errorf("want -kraftgo, which 'just bench workers' gives, -runs above 0, and -rows from %s", flags.Lookup("rows").DefValue)
 	}
 	return inTempDir("", func(dir string) (err error) {
 		w := workBench{binary: *binary}

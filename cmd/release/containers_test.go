@@ -23,7 +23,7 @@ func finishedRelease(t *testing.T, programs ...string) string {
 	t.Helper()
 	dir := os.Getenv(releaseVariable)
 	if dir == "" {
-		t.Skipf("skipped: 'just packages' makes a release, and names its folder in %s", releaseVariable)
+		t.Skipf("skipped: 'just scenario packages' makes a release, and names its folder in %s", releaseVariable)
 	}
 	if runtime.GOOS != "linux" || os.Getuid() != 0 {
 		t.Skip("skipped: only root on Linux can make networks and change the root folder")

@@ -34,7 +34,7 @@ func TestDebianPackageOnAMachine(t *testing.T) {
 	finished := finishedRelease(t, "systemd-nspawn")
 	debian := os.Getenv(debianVariable)
 	if debian == "" {
-		t.Skipf("skipped: 'just packages' installs a Debian, and names its folder in %s", debianVariable)
+		t.Skipf("skipped: 'just scenario packages' installs a Debian, and names its folder in %s", debianVariable)
 	}
 	root := filepath.Join(t.TempDir(), "root")
 	if _, err := output(".", "cp", "--archive", debian, root); err != nil {

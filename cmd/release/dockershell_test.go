@@ -9,12 +9,12 @@ import (
 	"testing"
 )
 
-// dockerFolder returns the folder that 'just docker' names in a variable.
+// dockerFolder returns the folder that 'just scenario docker' names in a variable.
 func dockerFolder(t *testing.T, variable string) string {
 	t.Helper()
 	dir := os.Getenv(variable)
 	if dir == "" {
-		t.Skipf("skipped: 'just docker' fills a folder, and names it in %s", variable)
+		t.Skipf("skipped: 'just scenario docker' fills a folder, and names it in %s", variable)
 	}
 	return dir
 }

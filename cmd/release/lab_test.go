@@ -32,7 +32,7 @@ type lab struct {
 func startLab(t *testing.T, further map[string]string) *lab {
 	t.Helper()
 	if os.Getenv("KRAFTGO_LAB") == "" {
-		t.Skip("skipped: 'just kubernetes' installs Kubernetes, and names its folder in KRAFTGO_LAB")
+		t.Skip("skipped: 'just scenario kubernetes' installs Kubernetes, and names its folder in KRAFTGO_LAB")
 	}
 	release := finishedRelease(t, "unshare", "nsenter")
 	script, err := filepath.Abs("testdata/kubernetes/lab")

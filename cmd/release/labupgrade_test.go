@@ -21,7 +21,7 @@ func buildRelease(t *testing.T, commit, parts string) string {
 	t.Helper()
 	finishedRelease(t, "git")
 	if os.Getenv("KRAFTGO_LAB") == "" {
-		t.Skip("skipped: 'just kubernetes' runs it")
+		t.Skip("skipped: 'just scenario kubernetes' runs it")
 	}
 	source, old := t.TempDir(), t.TempDir()
 	build := exec.Command("sh", "-ec", `git clone --quiet --shared --no-checkout "$(git rev-parse --show-toplevel)" "$1"; cd "$1"; git checkout --quiet "$2"

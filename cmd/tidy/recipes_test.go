@@ -27,7 +27,7 @@ var (
 // 'go test' passes if its pattern selects nothing. So after a move or a rename, a recipe would check less, and not say so.
 func TestRecipesFindTheirTests(t *testing.T) {
 	tests := testsByFolder(t)
-	files := []string{"Justfile", "README.md", ".ci/run", ".ci/verify", ".ci/deferred", "testdata/released/README.md"}
+	files := []string{"Justfile", "README.md", ".ci/run", ".ci/verify", ".ci/deferred", ".ci/scenarios", "testdata/released/README.md"}
 	pages, _ := filepath.Glob(filepath.Join(root, manual, "*.md")) // the pattern is valid
 	for _, page := range pages {
 		files = append(files, path.Join(manual, filepath.Base(page)))

@@ -7,7 +7,7 @@
 // In a normal build all mistakes are off, and the compiler removes their code. In a build with the
 // tag mutant, the environment variable MUTANT selects one: MUTANT=1 is M1.
 //
-// For each mistake, `just mutants` runs the tests that can find it quickly. The tests check rules,
+// For each mistake, `just scenario mutants` runs the tests that can find it quickly. The tests check rules,
 // for example that at most one broker leads a partition in a leader epoch. .ci/mutants names the rules
 // that may catch each mistake, and repeats the run without it.
 //

@@ -71,9 +71,9 @@ func requireClient(t *testing.T, name string, commands ...string) string {
 	switch {
 	case missing == "":
 	case selected:
-		t.Fatalf("client %s: %s is missing; 'just clients' installs it", name, missing)
+		t.Fatalf("client %s: %s is missing; 'just scenario clients' installs it", name, missing)
 	default:
-		t.Skipf("client %s: %s is missing; 'just clients' installs it", name, missing)
+		t.Skipf("client %s: %s is missing; 'just scenario clients' installs it", name, missing)
 	}
 	return dir
 }

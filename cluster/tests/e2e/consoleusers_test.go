@@ -19,7 +19,7 @@ func TestManyUsersOfTheConsole(t *testing.T) {
 	const activeUsers, refreshInterval = 50, 5 * time.Second
 	count, _ := strconv.Atoi(os.Getenv("CONSOLE_USERS"))
 	if count < activeUsers {
-		t.Skip("needs CONSOLE_USERS of 50 or more; 'just console-users' sets it")
+		t.Skip("needs CONSOLE_USERS of 50 or more; 'just scenario console-users' sets it")
 	}
 	provider, admin := ssotest.Start(t), port.Reserve(t)
 	w := newSignOnWorld(t, admin, provider.URL)

@@ -50,7 +50,7 @@ func TestMirrorFromKafka(t *testing.T) {
 	tier.Second(t)
 	megabytes := envInt("MIRROR_MB", 0)
 	if megabytes == 0 {
-		t.Skip("needs MIRROR_MB; 'just mirror' runs it")
+		t.Skip("needs MIRROR_MB; 'just scenario mirror' runs it")
 	}
 	memberPath, wordsPath, wordsDir := compileJava(t, "java44", "Member.java"), compileJava(t, "connect", "Words.java"), t.TempDir()
 	requireClient(t, "librdkafka")

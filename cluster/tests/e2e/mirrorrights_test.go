@@ -19,7 +19,7 @@ import (
 func TestMirrorWithEachRightMissing(t *testing.T) {
 	tier.Second(t)
 	if os.Getenv("MIRROR_MB") == "" {
-		t.Skip("needs MIRROR_MB; 'just mirror' runs it")
+		t.Skip("needs MIRROR_MB; 'just scenario mirror' runs it")
 	}
 	m := startMigration(t)
 	ctx, admin, dir := t.Context(), m.source.admin, t.TempDir()

@@ -2,7 +2,7 @@
 // them again. They also run the usual Kafka clients against these processes, each client in its own
 // runtime.
 //
-// If a client or its runtime is missing, its test is skipped. 'just clients' installs what is
+// If a client or its runtime is missing, its test is skipped. 'just scenario clients' installs what is
 // needed, and runs all tests. Nodes listen on free loopback ports, keep their data in the test's
 // temporary directory, and end with the test.
 package e2e

@@ -50,9 +50,9 @@ func startJavaClient(t *testing.T, to clientConfig, topic string, partitions, ra
 	t.Helper()
 	if missing := findMissing(clientsHome(t), "java44", "java", "javac"); missing != "" {
 		if strings.Contains(os.Getenv("KRAFTGO_CLIENTS"), "java44") {
-			t.Fatalf("%s is missing; 'just clients' installs it", missing)
+			t.Fatalf("%s is missing; 'just scenario clients' installs it", missing)
 		}
-		t.Logf("the test runs without a Java client: %s is missing; 'just clients' installs it", missing)
+		t.Logf("the test runs without a Java client: %s is missing; 'just scenario clients' installs it", missing)
 		return nil
 	}
 	path := compileJava(t, "java44", "Steady.java")

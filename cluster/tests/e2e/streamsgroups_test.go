@@ -115,7 +115,7 @@ func TestStreamsGroupAcrossCutOver(t *testing.T) {
 	tier.Second(t)
 	seconds := envInt("STREAMS_MIRROR_SECONDS", -1)
 	if seconds < 0 {
-		t.Skip("needs STREAMS_MIRROR_SECONDS; 'just streams-mirror' runs it")
+		t.Skip("needs STREAMS_MIRROR_SECONDS; 'just scenario streams-mirror' runs it")
 	}
 	a, m := newStreamsApp(t), startMigration(t, shortStreamsSessions...)
 	half := time.Duration(seconds) * time.Second / 2

@@ -21,7 +21,7 @@ func TestStreamsGroupJoinBesideKafka(t *testing.T) {
 	tier.Second(t)
 	joins := envInt("STREAMS_JOINS", 0)
 	if joins == 0 {
-		t.Skip("needs STREAMS_JOINS; 'just bench-streams' runs it")
+		t.Skip("needs STREAMS_JOINS; 'just scenario streams-join' runs it")
 	}
 	var ours, kafka time.Duration
 	t.Run("kraftgo", func(t *testing.T) { ours = measureStreamsJoins(t, startNode(t).clientAddr, joins) })

@@ -128,7 +128,7 @@ func TestTieringOnSmallDisks(t *testing.T) {
 	tier.Second(t)
 	count := envInt("TIERING_GB", 0) * 1e9 / tieredValueBytes
 	if count == 0 || os.Getuid() != 0 {
-		t.Skip("it needs root, and TIERING_GB: see 'just tiering'")
+		t.Skip("it needs root, and TIERING_GB: see 'just scenario tiering'")
 	}
 	python, java := filepath.Join(requireClient(t, "librdkafka"), "venv", "bin", "python"), kafkaTools(t)
 	bucket := t.TempDir()

@@ -41,7 +41,7 @@ func TestTransactionsCopyRecords(t *testing.T) {
 	if hasTools {
 		outputs = append(outputs, "java")
 	} else {
-		t.Log("Kafka's copier is not installed; 'just clients' installs it")
+		t.Log("Kafka's copier is not installed; 'just scenario clients' installs it")
 	}
 	for i := range 2 {
 		id := fmt.Sprint("go", i+1)

@@ -296,7 +296,7 @@ func (c *txnCluster) compareWithKafkaTool(ids map[string]operate.TransactionStat
 	t := c.t
 	t.Helper()
 	if findMissing(clientsHome(t), "tools", "java") != "" {
-		t.Log("Kafka's tools are not installed; 'just clients' installs them")
+		t.Log("Kafka's tools are not installed; 'just scenario clients' installs them")
 		return
 	}
 	k := kafkaTools(t)

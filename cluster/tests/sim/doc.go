@@ -65,6 +65,6 @@
 //
 // # A seed that fails
 //
-//	just sim-seed 4711      prints its trace, and the rule that was broken
-//	just sim-twice 4711     checks that two runs of this seed have the same trace
+//	just scenario sim-seed SEED=4711    prints its trace, and the rule that was broken
+//	just scenario sim-twice SEED=4711   checks that two runs of this seed have the same trace
 package sim

@@ -56,13 +56,13 @@
 //
 // # Deployments
 //
-// 'just sim-deployments' runs an ordered queue at its defaults, with one to four workers of franz-go on 6 to 24 partitions,
-// which are compacted in half of the seeds. Workers are replaced, pause and crash, a key fails, and brokers restart and crash.
+// 'just scenario sim-deployments' runs an ordered queue at its defaults, with one to four workers of franz-go on 6 to 24
+// partitions, which are compacted in half of the seeds. Workers are replaced, pause and crash, a key fails, and brokers restart and crash.
 // The keys must keep their order, and none may wait for 3 s without a cause that the manual names.
 //
 // # Histories
 //
-// 'just sim-histories' starts clusters from stale snapshots, adopts their buckets, replaces the only
+// 'just scenario sim-histories' starts clusters from stale snapshots, adopts their buckets, replaces the only
 // replicas of partitions and recovers quorums, and compares every record. It also trims partitions
 // before one node returns from a snapshot, removes first and middle segments, keeps transactions
 // open across a replacement, and looks for deleted values in the write-ahead logs.
