@@ -29,9 +29,6 @@ func (s *Service) serveBucket() (response, error) {
 
 // checkBrokersLeave returns an error unless the cluster is meant to leave its backup.
 func (s *Service) checkBrokersLeave(ctx context.Context, m *metadata.Image, last committed) error {
-	if m.Level() < metadata.LevelOfKeptTiers {
-		return nil
-	}
 	addresses := map[wire.BrokerID]string{}
 	answers := s.askAll(ctx, m, stepBucket)
 	m.Brokers(func(b *metadata.BrokerInfo) bool {
@@ -68,7 +65,7 @@ func checkLeaving(present string, addresses map[wire.BrokerID]string) error {
 // point, it finds out whether the controller knows of the backup at all.
 func (s *Service) watchFirstPoint(ctx context.Context, m *metadata.Image, controller wire.UUID) {
 	b := m.BrokerByDirectory(controller)
-	if b == nil || !s.hasBucket() || m.Config(notes)[pointKey] != "" || m.Level() < metadata.LevelOfKeptTiers {
+	if b == nil || !s.hasBucket() || m.Config(notes)[pointKey] != "" {
 		s.startProblem.Store(nil)
 		return
 	}

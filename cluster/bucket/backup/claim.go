@@ -7,9 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/bucket"
-	"github.com/kraftgo/kraftgo/storage/bucket/store"
 )
 
 // isAbsent reports whether the bucket has answered, and lacks an object.
@@ -88,23 +86,11 @@ func (c *controller) claimDescriptor(ctx context.Context, last committed) error 
 		return fmt.Errorf("%s has the backup of cluster %s, and this is %s: give the nodes a prefix of their own", b.Address, d.Cluster, cluster)
 	}
 	if !slices.Contains(d.Keys, b.Keys[0].ID) {
-		if err := c.recordKey(ctx, d); err != nil {
+		if err := c.bucket.PutKeyMarker(ctx); err != nil {
 			return err
 		}
 		d.Keys = append(d.Keys, b.Keys[0].ID)
 	}
 	c.claimed = d
 	return nil
-}
-
-// recordKey records in the bucket that new objects have another key.
-func (c *controller) recordKey(ctx context.Context, d bucket.Descriptor) error {
-	if c.Controller.Image().Level() >= metadata.LevelOfKeyMarkers {
-		return c.bucket.PutKeyMarker(ctx)
-	}
-	err := c.bucket.PutDescriptor(ctx, d)
-	if errors.Is(err, store.ErrImmutable) {
-		return fmt.Errorf("the new key cannot be recorded: %w. Run 'kraftgo cluster upgrade finalize', after which a rotation replaces no object, or make the old key the first line again", err)
-	}
-	return err
 }

@@ -84,7 +84,7 @@ func (s *Service) takePoints(ctx context.Context) {
 			continue
 		}
 		status, err := s.Controller.Quorum()
-		if err != nil || !s.Controller.IsActive() || m.Level() < metadata.LevelOfBackups {
+		if err != nil || !s.Controller.IsActive() {
 			o.finish(nil, metadataError{quorum.ErrNotLeader})
 			c.endDuties()
 			c = nil

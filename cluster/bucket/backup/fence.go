@@ -58,8 +58,6 @@ func (n *Node) fence(ctx context.Context, f transactions.Fence) (commits []trans
 // fenceFormerWriters aborts the transactions that have written to the topic which a restore replaces.
 func (c *topicControl) fenceFormerWriters(ctx context.Context) error {
 	switch {
-	case c.Controller.Image().Level() < metadata.LevelOfFencedLosses:
-		return nil
 	case c.note.Name != c.note.From: // a copy has no writers
 		return nil
 	case c.note.IsDeleted && !c.note.IsIncomplete && !c.note.IsStale && len(c.losses) == 0:
@@ -75,7 +73,7 @@ func (r *regainer) isMirrored() bool { return r.wait.Partition.Settings().Mirror
 // settleTransactions fences the writers of the partition, and then ends the transactions that are
 // open in its log. It is the last step of each try, so a crash cannot leave one open.
 func (r *regainer) settleTransactions(ctx context.Context, n *Node) error {
-	if !r.asksCoordinators || r.isMirrored() {
+	if r.isMirrored() {
 		return nil
 	}
 	name := r.wait.Partition.Name

@@ -163,7 +163,6 @@ func (l *leader) prepare(ctx context.Context, q request) error {
 	hasTails := q.Deleted != nil && l.Await(bounded, q.Index) == nil
 	r := &round{id: q.Round, number: q.Number, bucket: b, partitions: l.partitions, spacing: l.spacing()}
 	image, keptOut := l.Controller.Image(), map[string]bool{}
-	r.level = image.Level()
 	l.tieredRate.SetRate(float64(l.Settings.Int(image, config.RemoteCopyRate)))
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,9 +20,6 @@ func isOfPlace(name string) bool {
 // nodeSettingNames returns the names of the settings that the portable records lack: those of this node's start, and those of
 // single brokers. Their values may be secrets.
 func nodeSettingNames(s control.Settings, m *metadata.Image) []string {
-	if m.Level() < metadata.LevelOfPartialRestores {
-		return nil
-	}
 	names := slices.Collect(maps.Keys(s.Static))
 	for _, broker := range m.ConfigResources(metadata.ResourceBroker) {
 		if broker != "" {

@@ -16,11 +16,11 @@ const publishInterval = 10 * time.Second
 type sweepReport struct{ problem, held string }
 
 // publishCheck commits the results of the check of a point and of the last sweep, so that each
-// broker can report them. Below the level for that, only the controller's duties show failures.
+// broker can report them.
 func (c *controller) publishCheck(ctx context.Context, name bucket.PointName, isSound bool, problem string) {
 	plan := func(m *metadata.Image) []metadata.Record {
 		w, err := writtenNote.Read(m, "")
-		if err != nil || w.Name.Number == 0 || m.Level() < metadata.LevelOfBackupChecks {
+		if err != nil || w.Name.Number == 0 {
 			return nil
 		}
 		next := backupstatus.Maintenance{Checked: w.Upkeep.Checked, CheckProblem: problem}

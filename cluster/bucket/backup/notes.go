@@ -66,7 +66,6 @@ type committed struct {
 	Interval time.Duration `json:"interval"`
 	Window   time.Duration `json:"window"`
 
-	// These need [metadata.LevelOfKeptTiers].
 	Recoveries int64 `json:"recoveries,omitempty"` // of the metadata, before the point
 	// Forgotten is the newest point before the last recovery, if the cluster had to adopt it, while it is kept.
 	Forgotten bucket.PointName       `json:"forgotten,omitzero"`
@@ -184,8 +183,6 @@ func (s *Service) Status() backupstatus.Status {
 		case err == errNoBucket:
 			out.IsOn = out.Problem != ""
 			out.IsOffSinceRestore = !out.IsOn && s.address() == "" && !RestoredAt(m).IsZero()
-		case m.Level() < metadata.LevelOfBackups:
-			out.IsOn, out.Problem = true, "the backup begins after 'kraftgo cluster upgrade finalize'"
 		default:
 			out.IsOn = true
 			if problem := s.startProblem.Load(); problem != nil {

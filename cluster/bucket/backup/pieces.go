@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
@@ -161,9 +160,7 @@ func (l *leader) writePiece(ctx context.Context, p *replica.Partition) bool {
 	if chain.Head == before.Head {
 		return false
 	}
-	if l.Controller.Image().Level() >= metadata.LevelOfKeptTiers { // an earlier leader would let the numbers fall
-		log.pointsAhead = nextPointsAhead(log.pointsAhead, l.number-prepared)
-	}
+	log.pointsAhead = nextPointsAhead(log.pointsAhead, l.number-prepared)
 	chain.Extended = time.Now().UnixMilli()
 	log.steps = append(log.steps, extension{before.Head, chain, isFirst})
 	l.limitRemovalLocked(p)

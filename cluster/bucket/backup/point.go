@@ -394,9 +394,6 @@ func (a *attempt) commit(ctx context.Context, parentNote string, parent, p *buck
 // noteOf returns the note of a new point, which follows the note last.
 func (a *attempt) noteOf(m *metadata.Image, last committed, p *bucket.Point) committed {
 	note := committed{Address: a.bucket.Address, Bucket: a.claimed.ID, Point: p, Interval: a.interval, Window: a.keptWindow}
-	if m.Level() < metadata.LevelOfKeptTiers {
-		return note
-	}
 	note.Recoveries = int64(m.HistoryID().Generation)
 	note.GivenUp = a.givenUp(last.GivenUp, p)
 	if forgotten := cmp.Or(a.forgotten, last.Forgotten); forgotten.Number >= p.Horizon.Number && p.Name.Number > 1 {

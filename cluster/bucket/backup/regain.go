@@ -25,9 +25,6 @@ type regainer struct {
 	room   *room.Guard
 	logger *slog.Logger
 
-	// asksCoordinators is false while the feature level allows no call of them.
-	asksCoordinators bool
-
 	leavesRecords bool // the row has records that the log has not taken
 }
 
@@ -217,7 +214,7 @@ func (r *regainer) appendRest(ctx context.Context) error {
 			}
 			// The reading may still fail at a later pack, and the next try would find nothing to take.
 			isComplete = true
-			return r.complete(log)
+			return Complete(log, &r.row)
 		})
 	}
 	// Without Skip, a lost pack is an error only if it had records of this log.
@@ -225,17 +222,5 @@ func (r *regainer) appendRest(ctx context.Context) error {
 	if err != nil || isComplete {
 		return err
 	}
-	return r.wait.Write(r.complete)
-}
-
-// complete follows the last batch of the row.
-func (r *regainer) complete(log *storage.Log) error {
-	if err := Complete(log, &r.row); err != nil {
-		return err
-	}
-	// A mirror gets its markers from its source, and a restored topic those of its restore.
-	if r.asksCoordinators || r.isMirrored() || r.restore != nil {
-		return nil
-	}
-	return r.endTransactions(log, nil)
+	return r.wait.Write(func(log *storage.Log) error { return Complete(log, &r.row) })
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
@@ -38,7 +37,6 @@ type round struct {
 	packBy     time.Time     // after it, no further log is begun
 	spacing    time.Duration // between the first packs
 	untaken    []backupstatus.GivenUp
-	level      int16 // the cluster's feature level
 
 	mu       sync.Mutex // is held during a step
 	done     step       // the last step after the preparation
@@ -73,7 +71,7 @@ func (l *leader) plan(log *ledLog, p *replica.Partition, leadership replica.Lead
 	if t != nil {
 		s.end = t.end
 	}
-	c.givesUp = log.isTiered && t == nil && s.lacksPieces(&log.row.Chain) && l.Controller.Image().Level() >= metadata.LevelOfKeptTiers
+	c.givesUp = log.isTiered && t == nil && s.lacksPieces(&log.row.Chain)
 	current, next := log.chains()
 	only := func(chain, next bucket.Chain) bucket.Row {
 		return bucket.Row{Partition: p.ID, Epoch: leadership.Epoch, Chain: chain, End: chain.End, Next: next}
@@ -200,7 +198,7 @@ func (r *round) upload(ctx context.Context) (a response, err error) {
 		row.IsTiered = c.isTiered
 		// After an error, the row may have batches that this log has never had.
 		row.Producers = ""
-		if err == nil && row.Chain.ID != 0 && r.level >= metadata.LevelOfLiveProducers {
+		if err == nil && row.Chain.ID != 0 {
 			row.SetProducers(storage.Source{Log: c.partition.Log()}.LiveProducers(row.Chain.Start))
 		}
 		rows = append(rows, row)

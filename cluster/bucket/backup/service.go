@@ -172,8 +172,6 @@ func (s *Service) checkAtStart(ctx context.Context) {
 	case ctx.Err() != nil:
 	case err != nil && !errors.Is(err, bucket.ErrNoBackup):
 		s.Log.Error("this node cannot use the bucket, and serves without a backup", "error", err)
-	case s.Controller.Image().Level() < metadata.LevelOfBackups:
-		s.Log.Warn("the backup begins after 'kraftgo cluster upgrade finalize'")
 	default:
 		s.Log.Info("this node has a bucket for the backup", "bucket", b.Address, "key", b.Keys[0].ID)
 	}
@@ -193,12 +191,10 @@ const (
 	stepFill      step = "fill"
 	stepPositions step = "positions"
 	stepAbort     step = "abort"
-	// These need [metadata.LevelOfKeptTiers].
-	stepRegain step = "regain"
-	stepTiers  step = "tiers"
-	stepBucket step = "bucket"
-	// This needs [metadata.LevelOfFencedLosses].
-	stepFence step = "fence"
+	stepRegain    step = "regain"
+	stepTiers     step = "tiers"
+	stepBucket    step = "bucket"
+	stepFence     step = "fence"
 )
 
 // request is a call of the controller.
@@ -244,7 +240,6 @@ type response struct {
 	Fill  fillState        `json:"fill,omitzero"`
 	Codes []wire.ErrorCode `json:"codes,omitempty"` // for the positions of each group
 
-	// These need [metadata.LevelOfKeptTiers].
 	Regained []election             `json:"regained,omitempty"`
 	GivenUp  []backupstatus.GivenUp `json:"givenUp,omitempty"`
 	Address  string                 `json:"address,omitempty"` // of the broker's bucket

@@ -51,8 +51,7 @@ func (c *controller) checkTiersExist(ctx context.Context, m *metadata.Image, own
 			return
 		}
 		if !isKnown && own == nil {
-			err = fmt.Errorf("nothing was changed, since no leader tells where the tier of %s:%d is. That needs level %d of kraftgo.version; see also 'kraftgo cluster health'",
-				topic, id.Partition, metadata.LevelOfKeptTiers)
+			err = fmt.Errorf("nothing was changed, since no leader tells where the tier of %s:%d is. See 'kraftgo cluster health'", topic, id.Partition)
 			return
 		}
 		err = c.checkPiecesExist(ctx, &chain, isListed)
@@ -73,9 +72,6 @@ func (c *controller) askForTiers(ctx context.Context, m *metadata.Image, rows []
 		}
 	}
 	add(rows)
-	if m.Level() < metadata.LevelOfKeptTiers {
-		return tiers
-	}
 	for _, a := range c.askAll(ctx, m, stepTiers) {
 		answered, _ := bucket.DecodeRows(a.Rows) // an error counts as no answer
 		add(answered)

@@ -8,7 +8,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
 
-// takeoverState is what a point has for a cluster that takes its backup over. It is empty below [metadata.LevelOfKeptTiers].
+// takeoverState is what a point has for a cluster that takes its backup over. It is empty in a point of kraftgo 0.4.
 type takeoverState struct {
 	Window time.Duration `json:"window,omitempty"`
 	// Deleted has the topics that can be undeleted. Those without a point have their rows in this one.
@@ -16,9 +16,6 @@ type takeoverState struct {
 }
 
 func (a *attempt) heritage() (takeoverState, error) {
-	if a.image.Level() < metadata.LevelOfKeptTiers {
-		return takeoverState{}, nil
-	}
 	deleted, err := readDeletions(a.image)
 	for i, d := range deleted {
 		if d.Point.Number != 0 {

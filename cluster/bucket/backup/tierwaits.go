@@ -151,7 +151,6 @@ func (l *leader) regain(ctx context.Context, w *replica.TierWait, offers offers)
 		return err
 	}
 	r := &regainer{offer: o, bucket: offers.bucket, wait: w, log: p.Log(), room: l.Disk.Room(p.ID), logger: l.Log.With("partition", p.Name)}
-	r.asksCoordinators = l.Controller.Image().Level() >= metadata.LevelOfFencedLosses
 	if err := l.takeOffer(ctx, r); err != nil {
 		return err
 	}

@@ -188,9 +188,6 @@ func (s *Service) planRestore(ctx context.Context, m *metadata.Image, q *backups
 		return nil, err
 	}
 	r.SkipsDamage = q.SkipsDamage
-	if r.SkipsDamage && m.Level() < metadata.LevelOfPartialRestores {
-		return nil, errors.New("a restore can skip damage only after 'kraftgo cluster upgrade finalize'")
-	}
 	b, err := s.openBucket()
 	if err != nil {
 		return nil, fmt.Errorf("the controller cannot read the backup: %w", err)

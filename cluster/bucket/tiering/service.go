@@ -117,7 +117,7 @@ func (s *Service) Run(ctx context.Context) {
 // findReplicas finds the replicas that are tiered or have a tier.
 func (s *Service) findReplicas() {
 	m := s.opts.Image()
-	if m.Level() < metadata.LevelOfBackups || !s.mayHaveReplicas(m) {
+	if !s.mayHaveReplicas(m) {
 		return
 	}
 	isNew, rules := s.image != m, map[string]*topicRules{}

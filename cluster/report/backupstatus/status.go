@@ -76,7 +76,7 @@ func (s *Status) KeepsOldPoints() bool {
 	return s.Newest.Time.Sub(s.Oldest.Time).Milliseconds() > 2*(s.WindowMs+s.IntervalMs)
 }
 
-// Maintenance has the results of the controller's checks and sweeps. It is empty below level 5 of kraftgo.version.
+// Maintenance has the results of the controller's checks and sweeps.
 type Maintenance struct {
 	// Checked is the last point after which a check could read all that it tried; number 0: there is none.
 	Checked      Point  `json:"checked,omitzero"`

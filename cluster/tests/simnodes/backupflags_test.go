@@ -14,7 +14,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -61,15 +60,16 @@ func TestOneControllerNeitherShortensNorEndsTheBackup(t *testing.T) {
 		h.giveOneMore(config.BucketWindow, "2000")
 		hasWindow(2 * time.Second)
 
-		// At the next level, the first of these nodes would not stay the controller.
-		h.setLevel(metadata.LevelOfBucketAccess - 1)
-		for range 2 {
-			h.giveOneMore(config.BucketURL, config.NoBucket)
-			h.pause(5 * time.Second)
-			h.awaitStatus("the backup stays", func(s backupstatus.Status) bool {
-				return s.Newest != nil && strings.Contains(s.Problem, "still has that bucket")
-			})
-		}
+		// A single node without the bucket does not stay the controller.
+		h.giveOneMore(config.BucketURL, config.NoBucket)
+		h.pause(5 * time.Second)
+		h.awaitExactPoint()
+
+		h.giveOneMore(config.BucketURL, config.NoBucket)
+		h.pause(5 * time.Second)
+		h.awaitStatus("the backup stays", func(s backupstatus.Status) bool {
+			return s.Newest != nil && strings.Contains(s.Problem, "still has that bucket")
+		})
 		h.giveOneMore(config.BucketURL, config.NoBucket)
 		h.awaitStatus("the backup ends", func(s backupstatus.Status) bool { return !s.IsOn })
 	})

@@ -15,7 +15,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -141,18 +140,6 @@ func TestAControllerWithoutTheBucketStepsDown(t *testing.T) {
 		defer h.controller().denyBucket(false)()
 		h.write(3)
 		h.check()
-	})
-}
-
-func TestBeforeItsLevelANodeWithoutTheBucketIsOnlyReported(t *testing.T) {
-	runHistory(t, func(h *historyRun) {
-		h.foundReplicated()
-		h.setLevel(metadata.LevelOfBucketAccess - 1)
-		h.nodes[2].restartWith(config.BucketURL, config.NoBucket)
-		h.awaitHealth("broker 3 cannot use the bucket")
-		h.wantLogged("Restart it with --bucket and --bucket-key-file", 1)
-		h.pause(10 * time.Second)
-		h.awaitCondition(h.nodes[2], 0)
 	})
 }
 

@@ -40,12 +40,6 @@ func (h *historyRun) withKeyFile() (write func(letters string)) {
 	return write
 }
 
-func (h *historyRun) setLevel(level int16) {
-	h.must(h.controller().currentProcess().Controller().Change(context.Background(), func(*metadata.Image) []metadata.Record {
-		return []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)}}
-	}))
-}
-
 func (h *historyRun) objects(folder string) []string {
 	listed, err := h.bucketIn(&h.store.Now).Listed(context.Background(), folder)
 	h.must(err)
@@ -61,13 +55,7 @@ func TestAKeyRotatesInAWriteOnceBucket(t *testing.T) {
 		h.write(3)
 		h.awaitExactPoint()
 
-		h.setLevel(metadata.LevelOfKeyMarkers - 1)
 		writeKeys("nk")
-		h.awaitStatus("the rotation waits for the level", func(s backupstatus.Status) bool { return strings.Contains(s.Problem, "upgrade finalize") })
-		if markers := h.objects("keys/"); len(markers) > 0 {
-			h.addFailure("the bucket has %v, want nothing that the last release cannot read", markers)
-		}
-		h.setLevel(metadata.MaxLevel)
 		h.write(3)
 		h.check()
 
