@@ -110,7 +110,7 @@ func planACLs(m *metadata.Image, mirror string, theirs []metadata.ACL) (records 
 			records = append(records, replaceValues(m, note, nil)...)
 		case isFollowed(a, false):
 			var values map[string]string
-			if a.Permission == auth.PermissionAllow && m.Level() >= metadata.LevelOfMirrorNotes {
+			if a.Permission == auth.PermissionAllow {
 				values = map[string]string{removedKey: time.Now().UTC().Format(time.RFC3339)}
 			}
 			records = append(append(records, replaceValues(m, note, values)...), &metadata.RemoveACL{ACL: a})

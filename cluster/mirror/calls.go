@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -79,7 +78,7 @@ type partitionStatus struct {
 	Start        wire.Offset                 `json:"Start,omitempty"`
 	End          wire.Offset                 `json:"End,omitempty"`
 	Watermark    wire.Offset                 `json:"Watermark,omitempty"`
-	Stable       wire.Offset                 `json:"Stable,omitempty"`    // 0 from release 0.3: see stableOffset
+	Stable       wire.Offset                 `json:"Stable,omitempty"`
 	IsSettled    bool                        `json:"IsSettled,omitempty"` // no earlier leader had a higher watermark
 	Open         []operate.MirrorTransaction `json:"Open,omitempty"`
 	SourceEnd    wire.Offset                 `json:"SourceEnd,omitempty"`
@@ -100,7 +99,7 @@ type partitionStatus struct {
 
 // stableOffset returns the offset below which the replicas have all records, and the ends of their transactions.
 func (p *partitionStatus) stableOffset() wire.Offset {
-	stable := cmp.Or(p.Stable, p.Watermark)
+	stable := p.Stable
 	for _, t := range p.Open {
 		stable = min(stable, wire.Offset(t.FirstOffset))
 	}
@@ -256,14 +255,13 @@ func (s *Service) commitOffsets(ctx context.Context, q *call) []wire.ErrorCode {
 		code  wire.ErrorCode
 	}
 	m, codes, results := s.image(), slices.Repeat([]wire.ErrorCode{wire.ErrRequestTimedOut}, len(q.Groups)), make(chan result, len(q.Groups))
-	mode := groups.CopyMode{Marks: m.Level() >= metadata.LevelOfMirrorNotes, IsTrial: q.IsTrial}
 	for i, g := range q.Groups {
 		// The call may be late, from a controller that has been replaced since.
 		offsets := slices.DeleteFunc(g.Offsets, func(o groups.MirroredOffset) bool {
 			t, ok := topicOf(m, q.Mirror, o.Topic)
 			return !ok || t.ID != o.TopicID || t.isWritable()
 		})
-		s.opts.Groups.CopyOffsets(g.Group, offsets, mode, func(code wire.ErrorCode) { results <- result{i, code} })
+		s.opts.Groups.CopyOffsets(g.Group, offsets, q.IsTrial, func(code wire.ErrorCode) { results <- result{i, code} })
 	}
 	for range q.Groups {
 		select {

@@ -5,8 +5,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // matcher returns a function that reports whether a checked expression matches a whole name.
@@ -84,12 +82,4 @@ func (c choice) spelledIn(expression string) (names []string, isAll bool) {
 		}
 	}
 	return names, isAll
-}
-
-// checkLevel refuses options that the brokers of a cluster may not know yet.
-func (d *definition) checkLevel(m *metadata.Image) error {
-	if d.Exclude+d.ExcludeGroups != "" && m.Level() < metadata.LevelOfMirrorNotes {
-		return &metadata.LevelTooLowError{Needs: metadata.LevelOfMirrorNotes, Finalized: m.Level()}
-	}
-	return d.checkRegistry(m)
 }

@@ -102,7 +102,9 @@ type partitionCopy struct {
 	currentAt, goalAt time.Time
 	goal              wire.Offset
 
-	carried wire.Offset // the lowest offset of a group that has been copied for a repartition topic; -1: there is none
+	// carried is the lowest offset of a group that has been copied for a repartition topic; -1: there is
+	// none. It begins at 0, so nothing is trimmed until the controller has named the offsets of the groups.
+	carried wire.Offset
 
 	windowMark    wire.Offset // the replicas must have windowMark before a further window is appended
 	windowBytes   int
@@ -115,7 +117,6 @@ type partitionCopy struct {
 
 func newPartitionCopy(p *replica.Partition, epoch wire.LeaderEpoch, sourceID wire.TopicID) *partitionCopy {
 	c := &partitionCopy{partition: p, epoch: epoch, sourceID: sourceID, createdAt: time.Now(), end: p.Log().End(), route: route{-1, wire.NoLeaderEpoch}}
-	c.carried = -1
 	c.epochs = sourceEpochs{last: wire.NoLeaderEpoch, noted: wire.NoLeaderEpoch, wanted: wire.NoLeaderEpoch}
 	if c.end == 0 {
 		c.currentAt = c.createdAt // an empty log needs no tombstone that is removed already

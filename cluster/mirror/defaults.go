@@ -56,9 +56,6 @@ func (w *reconciler) rememberDefaults(ctx context.Context, d *definition, settin
 	}
 	w.inherited = known
 	w.mu.Unlock()
-	if m.Level() < metadata.LevelOfSourceDefaults {
-		return nil
-	}
 	return w.change(ctx, d, func(m *metadata.Image) (records []metadata.Record) {
 		for _, t := range topicsOf(m, w.name) {
 			// An unreadable note stays for the operator.
@@ -70,8 +67,8 @@ func (w *reconciler) rememberDefaults(ctx context.Context, d *definition, settin
 	})
 }
 
-// recallDefaults is the task for topics that became writable below [metadata.LevelOfSourceDefaults].
-// It asks their source, and stores the result once the level allows that.
+// recallDefaults is the task for topics that became writable before kraftgo 0.6, which began
+// to store the defaults. It asks their source, and stores the result.
 func (w *reconciler) recallDefaults(ctx context.Context, d *definition, src *source) (finding, error) {
 	m := w.service.image()
 	var unknown []string
@@ -107,7 +104,7 @@ func (s *Service) inheritedBy(m *metadata.Image, name string) map[string]string 
 // lastingNote returns what stays of the note of a topic that has no mirror any more.
 func (s *Service) lastingNote(m *metadata.Image, name string) map[string]string {
 	inherited := s.inheritedBy(m, name)
-	if len(inherited) == 0 || m.Level() < metadata.LevelOfSourceDefaults {
+	if len(inherited) == 0 {
 		return nil
 	}
 	return map[string]string{control.MirrorTopicIDKey: m.Topic(name).ID.String(), annotation.SourceDefaults.Key: toJSON(inherited)}

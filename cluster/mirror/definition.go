@@ -19,13 +19,12 @@ import (
 
 // The keys of a mirror's resource, and of the notes about its topics, besides those of package control.
 var (
-	loginKey    = annotation.MirrorLogin.Key
-	sourceIDKey = annotation.SourceID.Key
-	switchKey   = annotation.Switch.Key
-	endsKey     = annotation.Ends.Key
-	abortedKey  = annotation.Aborted.Key
-	auditKey    = annotation.Audit.Key
-	// These need [metadata.LevelOfMirrorNotes].
+	loginKey        = annotation.MirrorLogin.Key
+	sourceIDKey     = annotation.SourceID.Key
+	switchKey       = annotation.Switch.Key
+	endsKey         = annotation.Ends.Key
+	abortedKey      = annotation.Aborted.Key
+	auditKey        = annotation.Audit.Key
 	stoppedKey      = annotation.Stopped.Key
 	sourceEpochsKey = annotation.SourceEpochs.Key
 	unawaitedKey    = annotation.UnawaitedPartitions.Key

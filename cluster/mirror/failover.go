@@ -8,7 +8,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -100,8 +99,7 @@ func (a *attempt) settleOffsets(statuses leaderStatuses) bool {
 	a.warnOfUnawaited(statuses)
 	a.warnOfUnawaitedTopics()
 	unusable, err := a.findUnusableOffsets(statuses)
-	isRaised := a.service.image().Level() >= metadata.LevelOfMirrorNotes
-	if err == nil && isRaised && !a.request.DryRun {
+	if err == nil && !a.request.DryRun {
 		_, err = a.raiseToStarts(a.ctx, unusable, statuses)
 	}
 	byGroup := map[string][]string{}
@@ -110,13 +108,9 @@ func (a *attempt) settleOffsets(statuses leaderStatuses) bool {
 			byGroup[p.group] = append(byGroup[p.group], p.TopicPartition.String())
 		}
 	}
-	next := "so it begins at the start"
-	if !isRaised {
-		next = "so set it to the start with 'kraftgo group reset'"
-	}
 	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
 		slices.Sort(byGroup[group])
-		a.warn("group %s has no offset past the start of %s, %s", group, listed(byGroup[group]), next)
+		a.warn("group %s has no offset past the start of %s, so it begins at the start", group, listed(byGroup[group]))
 	}
 	return a.check(err)
 }

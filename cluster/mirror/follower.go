@@ -59,16 +59,13 @@ func (f *follower) reconcile(m *metadata.Image, d *definition) (isComplete bool)
 				delete(before, key)
 			} else {
 				c = newPartitionCopy(p, info.LeaderEpoch, sourceID)
-				if m.Level() >= metadata.LevelOfMirrorNotes {
-					c.carried = 0 // nothing is trimmed until the controller has named the offsets of the groups
-				}
 			}
 			f.copies[key] = c
 			c.mu.Lock()
 			_, isNoted := slices.BinarySearch(audits, key.Partition)
 			c.audit.setNoted(isNoted)
 			// Without compaction, the last batch of the copy shows whether the logs fit.
-			if c.epochs.isNoting = m.Level() >= metadata.LevelOfMirrorNotes && (len(epochs) > 0 || p.Settings().Compact); i < len(epochs) {
+			if c.epochs.isNoting = len(epochs) > 0 || p.Settings().Compact; i < len(epochs) {
 				c.epochs.noted = epochs[i]
 			}
 			if reason := t.stopOf(key.Partition); reason != "" && !c.isDiverged {

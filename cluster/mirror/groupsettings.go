@@ -121,8 +121,6 @@ func (s *Service) planGroupSettings(m *metadata.Image, d *definition, theirs map
 			more, refusal := control.IncrementalAlterConfigs(m, resource, []control.Alteration{{Name: name, Op: control.OpSet, Value: &value}}, nil)
 			switch {
 			case isSet && own == value:
-			case m.Level() < metadata.LevelOfMirrorNotes:
-				omit("%s=%s: the settings of groups are copied after 'kraftgo cluster upgrade finalize'", name, value)
 			case ruleOf(config.Group, name) == config.CopyWithACLs && !d.ACLs:
 				omit("%s=%s: the settings for dead letters are copied only with --acls", name, value)
 			case isSet && !copied[group][name]:
@@ -150,7 +148,7 @@ func (s *Service) planGroupSettings(m *metadata.Image, d *definition, theirs map
 		// Whoever has set them at the source may have had no right to read the records.
 		author := control.LetterAuthor{Principal: "User:kraftgo-mirror-" + d.name}
 		records = append(append(records, control.NoteLetterAuthor(m, resource, records[before:], author)...), notes...)
-		if strings.EqualFold(theirs[group][config.DeadLettersCopy], "true") && d.ACLs && m.Level() >= metadata.LevelOfMirrorNotes &&
+		if strings.EqualFold(theirs[group][config.DeadLettersCopy], "true") && d.ACLs &&
 			(len(records) > before || control.LetterAuthorOf(m, group) == author) {
 			omit("the right to copy records into its dead letters: where ACLs are enforced, they have content only from topics that %s may read, "+
 				"until a user turns %s off and on", author.Principal, config.DeadLettersCopy)

@@ -31,9 +31,6 @@ func (w *reconciler) unawaitedTopics(m *metadata.Image) (names []string) {
 
 // unawaitedRecords plans that the mirror's resource names exactly these topics.
 func (w *reconciler) unawaitedRecords(m *metadata.Image, names []string) []metadata.Record {
-	if m.Level() < metadata.LevelOfMirrorNotes {
-		return nil
-	}
 	if names = slices.Compact(slices.Sorted(slices.Values(names))); len(names) > maxUnawaitedTopics {
 		names = []string{allTopics}
 	}

@@ -31,14 +31,6 @@ func loginCipher(secret []byte) cipher.AEAD {
 	return aead
 }
 
-// checkLoginLevel returns an error for a login that brokers of an earlier version could not use.
-func checkLoginLevel(m *metadata.Image, login map[string]string) error {
-	if clientlogin.UsesIAM(login) && m.Level() < metadata.LevelOfMirrorNotes {
-		return fmt.Errorf("an IAM login: %w", &metadata.LevelTooLowError{Needs: metadata.LevelOfMirrorNotes, Finalized: m.Level()})
-	}
-	return nil
-}
-
 var errNoSecret = errors.New("this cluster has no secret with which to encrypt the source's password or key, and any host that reaches its nodes could read them. Stop all nodes and start them with the same --secret-file, or found a cluster with 'kraftgo init --secure'")
 
 // sealLogin returns the stored form of the login of a mirror.

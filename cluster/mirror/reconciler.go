@@ -241,9 +241,7 @@ func (w *reconciler) change(ctx context.Context, d *definition, plan func(*metad
 // diverged, and the epochs of their sources.
 func (w *reconciler) noteAudits(ctx context.Context, d *definition, _ *source) (finding, error) {
 	m := w.service.image()
-	topics := slices.DeleteFunc(readOnlyTopics(m, w.name), func(t topic) bool {
-		return m.Level() < metadata.LevelOfMirrorNotes && t.note[auditKey] == "" && !hasPolicy(w.service.opts.Settings.TopicText(m, t.Name, cleanupPolicy), "compact")
-	})
+	topics := readOnlyTopics(m, w.name)
 	statuses := w.service.askLeaders(ctx, m, call{Kind: callAudits, Mirror: w.name}, topics)
 	return finding{pause: time.Second + time.Duration(len(topics))*2*time.Millisecond}, w.change(ctx, d, func(m *metadata.Image) (records []metadata.Record) {
 		for _, asked := range topics {
@@ -262,10 +260,7 @@ func (w *reconciler) noteAudits(ctx context.Context, d *definition, _ *source) (
 					delete(due, p.Partition)
 				}
 			}
-			values := map[string]string{}
-			if m.Level() >= metadata.LevelOfMirrorNotes {
-				values = divergenceNotes(t, statuses)
-			}
+			values := divergenceNotes(t, statuses)
 			values[auditKey] = listText(slices.Sorted(maps.Keys(due)))
 			records = append(records, setValues(m, noteResource(t.Name), values)...)
 		}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -34,7 +33,7 @@ func (c *partitionCopy) setCarried(offset wire.Offset) {
 func (w *reconciler) trimRepartitions(ctx context.Context, seen map[groupPartition]position) {
 	m := w.service.image()
 	topics := slices.DeleteFunc(readOnlyTopics(m, w.name), func(t topic) bool { return !isRepartition(t.Name) })
-	if len(topics) == 0 || m.Level() < metadata.LevelOfMirrorNotes {
+	if len(topics) == 0 {
 		return
 	}
 	carried := map[string][]wire.Offset{}

@@ -66,8 +66,7 @@ func (s *Service) Serve(ctx context.Context, request string, by Caller) (string,
 	default:
 		response, err = s.serve(ctx, &q, by)
 	}
-	var level *metadata.LevelTooLowError
-	if failure := (metadataError{}); errors.As(err, &failure) && !errors.As(err, &level) {
+	if failure := (metadataError{}); errors.As(err, &failure) {
 		return "", failure.error
 	}
 	if err != nil {
@@ -217,17 +216,15 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 	if q.Options == nil || q.ID == "" || len(q.ID) > maxNameBytes {
 		return nil, errors.New("the request lacks its id, or the options of the mirror")
 	}
-	d := &definition{name: q.Name, MirrorOptions: *q.Options, Request: q.ID, SkipsVendors: s.image().Level() >= metadata.LevelOfMirrorNotes}
+	d := &definition{name: q.Name, MirrorOptions: *q.Options, Request: q.ID, SkipsVendors: true}
 	check := func(m *metadata.Image) error {
 		switch old := readDefinition(m, q.Name); {
-		case m.Level() < metadata.LevelOfMirrors:
-			return &metadata.LevelTooLowError{Needs: metadata.LevelOfMirrors, Finalized: m.Level()}
 		case old != nil && old.Request != q.ID:
 			return fmt.Errorf("mirror %s exists already; 'kraftgo mirror alter' changes it", q.Name)
 		case old == nil && len(m.ConfigResources(metadata.ResourceMirror)) >= maxMirrors:
 			return fmt.Errorf("a cluster has at most %d mirrors; 'kraftgo mirror delete' removes one that has ended", maxMirrors)
 		}
-		return cmp.Or(d.checkLevel(m), checkLoginLevel(m, q.Login))
+		return d.checkRegistry(m)
 	}
 	err := d.check()
 	if err == nil {
@@ -292,9 +289,6 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 
 // alter replaces the options of a mirror, and perhaps its login. It tries new addresses and a new login first.
 func (s *Service) alter(ctx context.Context, q *operate.MirrorRequest, by Caller) error {
-	if err := checkLoginLevel(s.image(), q.Login); err != nil {
-		return err
-	}
 	edit := func(_ *metadata.Image, d *definition) (_ []metadata.Record, err error) {
 		switch {
 		case q.Options == nil:
@@ -309,7 +303,7 @@ func (s *Service) alter(ctx context.Context, q *operate.MirrorRequest, by Caller
 			return nil, errors.New("the stored login is not sent to another address: give it again with --from-config")
 		}
 		d.MirrorOptions = *q.Options
-		return nil, cmp.Or(d.check(), d.checkLevel(s.image()))
+		return nil, cmp.Or(d.check(), d.checkRegistry(s.image()))
 	}
 	d := readDefinition(s.image(), q.Name)
 	if d == nil {

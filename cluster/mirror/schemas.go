@@ -54,9 +54,6 @@ func (d *definition) checkRegistry(m *metadata.Image) error {
 	if !d.copiesSchemas() {
 		return nil
 	}
-	if m.Level() < metadata.LevelOfSchemas {
-		return &metadata.LevelTooLowError{Needs: metadata.LevelOfSchemas, Finalized: m.Level()}
-	}
 	if strings.Contains(d.Registry, "@") {
 		return errors.New("the URL of the registry is stored in clear, so it must have no login: give that with --from-config, as basic.auth.user.info")
 	}

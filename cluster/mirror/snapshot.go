@@ -203,7 +203,7 @@ func (w *reconciler) noteUnawaited(ctx context.Context, d *definition, list []wi
 	return w.change(ctx, d, func(m *metadata.Image) []metadata.Record {
 		records := w.unawaitedRecords(m, w.unawaitedWholly)
 		for _, t := range readOnlyTopics(m, w.name) {
-			if text := listText(slices.Sorted(slices.Values(w.unawaited[t.Name]))); text != t.note[unawaitedKey] && m.Level() >= metadata.LevelOfMirrorNotes {
+			if text := listText(slices.Sorted(slices.Values(w.unawaited[t.Name]))); text != t.note[unawaitedKey] {
 				records = append(records, setValues(m, noteResource(t.Name), map[string]string{unawaitedKey: text})...)
 			}
 		}
@@ -220,7 +220,7 @@ func (w *reconciler) startNewGroups(ctx context.Context, positions map[groupPart
 			fresh[p], topics[p.Topic] = now, true
 		}
 	}
-	if len(fresh) == 0 || m.Level() < metadata.LevelOfMirrorNotes {
+	if len(fresh) == 0 {
 		return nil
 	}
 	done, err := w.raiseToStarts(ctx, fresh, w.statusesOf(ctx, m, topics))

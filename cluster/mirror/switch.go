@@ -166,7 +166,7 @@ func (a *attempt) cutOver() bool {
 	a.warnOfLostRights()
 	// A dry run copies the offsets too, as the mirror does all the time. Only that shows which groups refuse them.
 	// But other topics may lack the results of these groups, and may yet be failed over.
-	isTrial := len(a.request.Topics) > 0 && a.service.image().Level() >= metadata.LevelOfMirrorNotes
+	isTrial := len(a.request.Topics) > 0
 	if a.result.Groups = append(a.result.Groups, last.names()...); !a.copyLastOffsets(&last, isTrial) || !a.findOwnGroups(&last) || a.request.DryRun {
 		return false
 	}

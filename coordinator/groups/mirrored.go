@@ -28,21 +28,15 @@ type MirroredOffset struct {
 	IsFloor bool `json:"IsFloor,omitempty"`
 }
 
-// CopyMode says how [Coordinator.CopyOffsets] works.
-type CopyMode struct {
-	// Marks makes it mark the offsets as copied. Only then it tells them from those of clients that are no members.
-	Marks   bool
-	IsTrial bool // nothing is committed, and the result is the same
-}
-
 // ErrAhead is the result of [Coordinator.CopyOffsets] for a group without members that keeps a higher offset. Its other
 // offsets are committed.
 const ErrAhead = wire.ErrOffsetOutOfRange
 
 // CopyOffsets commits those of the offsets that differ from the group's. It calls reply when they are
 // committed, or with an error: NON_EMPTY_GROUP if some differ, and the group has members;
-// INCONSISTENT_GROUP_PROTOCOL if it is a share group in only one of the clusters.
-func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, mode CopyMode, reply func(wire.ErrorCode)) {
+// INCONSISTENT_GROUP_PROTOCOL if it is a share group in only one of the clusters. With isTrial, nothing
+// is committed, and the result is the same.
+func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, isTrial bool, reply func(wire.ErrorCode)) {
 	c.runOnShard(id, func(s *groupShard) {
 		s.AfterWrites(id, func() {
 			isShare := isShareGroup(s.groups[id]) || s.groups[id] == nil && slices.ContainsFunc(offsets, func(o MirroredOffset) bool { return o.IsShare && o.Offset >= 0 })
@@ -55,11 +49,11 @@ func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, mode Copy
 				reply(wire.ErrInconsistentGroupProtocol)
 				return
 			case isShare:
-				s.copyStartOffsets(id, offsets, mode.IsTrial, reply)
+				s.copyStartOffsets(id, offsets, isTrial, reply)
 				return
 			}
-			changes, result := s.mirroredChanges(id, offsets, mode.Marks)
-			if len(changes) == 0 || mode.IsTrial {
+			changes, result := s.mirroredChanges(id, offsets)
+			if len(changes) == 0 || isTrial {
 				reply(result)
 				return
 			}
@@ -77,7 +71,7 @@ func (c *Coordinator) CopyOffsets(id string, offsets []MirroredOffset, mode Copy
 }
 
 // mirroredChanges returns the records for [Coordinator.CopyOffsets].
-func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset, marks bool) (changes []shard.Record, result wire.ErrorCode) {
+func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset) (changes []shard.Record, result wire.ErrorCode) {
 	var info offset.GroupInfo
 	g := s.groups[id]
 	if g != nil {
@@ -99,7 +93,7 @@ func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset, marks 
 			old, err = decodeOffset(value)
 			isValid = err == nil && !offset.Stale(&old, o.TopicID)
 		}
-		isOwn := info.HadMembers || marks && isValid && !old.IsMirrored
+		isOwn := info.HadMembers || isValid && !old.IsMirrored
 		if o.Offset < 0 {
 			if value != nil && !isOwn {
 				changes = append(changes, shard.Record{Key: key})
@@ -116,7 +110,7 @@ func (s *groupShard) mirroredChanges(id string, offsets []MirroredOffset, marks 
 		if g != nil && !g.isEmpty() || s.table.isPending(key) {
 			return nil, wire.ErrNonEmptyGroup
 		}
-		v := record.OffsetCommitValue{TopicID: o.TopicID, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: int64(s.now().Wall), ExpireTimestamp: -1, IsMirrored: marks}
+		v := record.OffsetCommitValue{TopicID: o.TopicID, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: int64(s.now().Wall), ExpireTimestamp: -1, IsMirrored: true}
 		changes = append(changes, shard.Record{Key: key, Value: record.Append(nil, &v, offset.Version(&v))})
 	}
 	return changes, result

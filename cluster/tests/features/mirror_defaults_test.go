@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata"
 )
@@ -81,7 +82,9 @@ func TestAnOlderClusterOnlyWarnsOfRiskyDefaults(t *testing.T) {
 	t.Parallel()
 	source := newMirrorSite(t, 1, map[string]string{"log.retention.ms": "-1"})
 	target := newMirrorSite(t, 1, nil)
-	target.check(setLevel(target.ctx, target.nodes[0], metadata.LevelOfSourceDefaults-1))
+	target.check(hooks.PartsOf(target.nodes[0].Node()).Controller().Change(target.ctx, func(*metadata.Image) []metadata.Record {
+		return []metadata.Record{&metadata.ConfigRecord{Resource: metadata.Resource{Type: metadata.ResourceCluster}, Name: metadata.StrictCutOverKey}}
+	}))
 	source.create("t", 1)
 	target.mirror(source, operate.MirrorOptions{})
 	if warnings := fmt.Sprint(target.cutOver().Warnings); !strings.Contains(warnings, "log.retention.ms=-1") {
@@ -89,7 +92,6 @@ func TestAnOlderClusterOnlyWarnsOfRiskyDefaults(t *testing.T) {
 	}
 	target.nodes[0].Restart()
 	target.awaitText("[[t]] <nil>", target.topicsAtRisk)
-	target.check(setLevel(target.ctx, target.nodes[0], metadata.LevelOfSourceDefaults))
 	target.check(target.DeleteMirror(target.ctx, mirrorName))
 	target.awaitText("[[t]] <nil>", target.topicsAtRisk)
 }
