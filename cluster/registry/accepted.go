@@ -137,7 +137,6 @@ func (s *Service) ask(ctx context.Context, key acceptKey, wait time.Duration) (*
 	}
 	parsed, isParsed := s.parsed.get(key.name.number)
 	query := url.Values{"subject": {key.subject}, "named": {strconv.FormatBool(key.hasName)}, "source": {strconv.FormatBool(key.isFull && !isParsed)}}
-	// A leader of release 0.4 ignores these two, and answers for the first message of a file.
 	query.Set("messages", strconv.FormatBool(key.hasName))
 	query.Set("strict", strconv.FormatBool(key.isStrict))
 	bounded, cancel := context.WithTimeout(ctx, wait+refreshTimeout)

@@ -89,7 +89,7 @@ func (c *call) delete(tx *store.Tx, versions []store.Version, isPermanent bool) 
 	}
 	// The versions may refer to each other, so all hashes are taken before the first is removed.
 	hashes := map[int32]string{}
-	if isPermanent && c.hasNewForms() {
+	if isPermanent {
 		for _, v := range versions {
 			if s := tx.Schema(v.ID); s != nil {
 				hashes[v.ID], _ = referencedSchemas(tx, &s.Content)

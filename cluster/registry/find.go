@@ -209,9 +209,9 @@ func (s search) reprinted() (*store.Version, error) {
 	return s.newest(ids), nil
 }
 
-// mayBeConverter is false for the requests of known writers. Below the level, a request does not name its client.
+// mayBeConverter is false for the requests of known writers.
 func (s search) mayBeConverter() bool {
-	return s.isLookup && s.hasNewForms() && s.Counting == "" && !s.wanted.parsed.Schema.(*protobuf.Schema).IsDescriptor()
+	return s.isLookup && s.Counting == "" && !s.wanted.parsed.Schema.(*protobuf.Schema).IsDescriptor()
 }
 
 func (s search) hasFieldsFirst() bool {

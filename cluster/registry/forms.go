@@ -11,7 +11,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	store "github.com/kraftgo/kraftgo/coordinator/registry"
-	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // This file has the printed forms of a schema, and their hashes. See FORMAT.md of the coordinator.
@@ -57,9 +56,6 @@ func sortedReferences(content *store.Content) []store.Reference {
 	return slices.SortedFunc(slices.Values(content.References), func(a, b store.Reference) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// form prints a schema.
-type form func(p schema.Schema, isNormalized bool) string
-
 // numberedForm numbers the messages as the source does.
 func numberedForm(p schema.Schema, isNormalized bool) string {
 	if isNormalized {
@@ -86,17 +82,12 @@ func dependsOnSpelling(p schema.Schema) bool {
 	return hasAmbiguousMessages(p) || firstForm(p, false) != p.Text()
 }
 
-func (c *call) hasNewForms() bool { return c.s.opts.Image().Level() >= metadata.LevelOfSchemaForms }
-
-// storageOf returns how a schema is stored if it is registered now.
-func (c *call) storageOf(p schema.Schema) (form, hashVersion) {
-	switch {
-	case !c.hasNewForms():
-		return firstForm, anySpelling
-	case hasAmbiguousMessages(p):
-		return numberedForm, ownSpelling
+// newHashVersion returns the version of the hashes with which a schema is registered.
+func newHashVersion(p schema.Schema) hashVersion {
+	if hasAmbiguousMessages(p) {
+		return ownSpelling
 	}
-	return numberedForm, anySpelling
+	return anySpelling
 }
 
 // newSchema returns a schema to store, with the hashes of its printed and its normalized text.

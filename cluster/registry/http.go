@@ -17,7 +17,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	"github.com/kraftgo/kraftgo/cluster/security/httpauth"
-	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // Protection says who may use the listener.
@@ -142,7 +141,7 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) Response {
 
 // countingOf goes by the name of the client, since those for Python and JavaScript can send the same descriptor.
 func (l *Listener) countingOf(r *http.Request) schema.Counting {
-	if r.Method != http.MethodPost || l.service.opts.Image().Level() < metadata.LevelOfSchemaForms {
+	if r.Method != http.MethodPost {
 		return ""
 	}
 	switch language, _, _ := strings.Cut(r.Header.Get("Confluent-Client-Version"), "/"); language {

@@ -182,9 +182,9 @@ func (c *call) imported(tx *store.Tx, q *subjects.Version, content store.Content
 		return nil, nil, err
 	}
 	// Each look-up that succeeds at the source must succeed here.
-	printed, version := form(firstForm), anySpelling
+	printed, version := firstForm, anySpelling
 	if q.HasOwnSpelling {
-		printed, version = c.storageOf(p.Schema)
+		printed, version = numberedForm, newHashVersion(p.Schema)
 	}
 	s := newSchema(q.ID, content, version, printed(p.Schema, false), printed(p.Schema, true))
 	s.Name = p.Name()

@@ -12,10 +12,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/compatibility"
-	"github.com/kraftgo/kraftgo/cluster/schemas/jsonschema"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	store "github.com/kraftgo/kraftgo/coordinator/registry"
-	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // workTimeout bounds the parsing of one schema, and the check of one against all earlier versions.
@@ -44,11 +42,6 @@ func (s *Service) work(ctx context.Context, what string, f func(context.Context)
 func (s *Service) parse(ctx context.Context, what string, source schema.Source) (out schema.Schema, err error) {
 	err = s.work(ctx, what, func(ctx context.Context) (err error) {
 		out, err = compatibility.Parse(ctx, source)
-		// A broker of release 0.4 could not parse such a schema if it were stored.
-		if level := s.opts.Image().Level(); jsonschema.NeedsMetaSchema(out) && level < metadata.LevelOfThoroughValidation {
-			out = nil
-			return fmt.Errorf("it refers to a meta-schema: %w", &metadata.LevelTooLowError{Needs: metadata.LevelOfThoroughValidation, Finalized: level})
-		}
 		return err
 	})
 	return out, err

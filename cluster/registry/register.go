@@ -61,7 +61,6 @@ func contentOf(s *subjects.Schema) (content store.Content, err error) {
 type candidate struct {
 	store.Content // with the printed text
 	parsed        *parsed
-	form          form
 	hashVersion   hashVersion
 	isNormalized  bool
 	hasContract   bool // the request has metadata or rules
@@ -111,8 +110,8 @@ func (c *call) prepare(tx *store.Tx, r *registration) (*candidate, error) {
 		}
 		return nil, err
 	}
-	k.form, k.hashVersion = c.storageOf(k.parsed.Schema)
-	content.Text = k.form(k.parsed.Schema, k.isNormalized)
+	k.hashVersion = newHashVersion(k.parsed.Schema)
+	content.Text = numberedForm(k.parsed.Schema, k.isNormalized)
 	if k.Content = content; len(content.Text) > schema.MaxTextBytes {
 		return nil, failure(subjects.CodeTooLarge, "In its printed form, the schema has more than %d MiB. Split it, with references.", schema.MaxTextBytes>>20)
 	}
@@ -277,7 +276,7 @@ func (c *call) addVersion(tx *store.Tx, k *candidate, wanted int32) (v store.Ver
 		if v.ID, err = tx.NewID(c.ctx); err != nil {
 			return v, err
 		}
-		s := newSchema(v.ID, k.Content, k.hashVersion, k.Text, k.form(k.parsed.Schema, true))
+		s := newSchema(v.ID, k.Content, k.hashVersion, k.Text, numberedForm(k.parsed.Schema, true))
 		s.Subject, s.Name = c.subject, k.parsed.Name()
 		tx.PutSchema(s)
 	}

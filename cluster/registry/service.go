@@ -156,9 +156,6 @@ func (r Response) err() error {
 
 // Do serves a request.
 func (s *Service) Do(ctx context.Context, r Request) Response {
-	if level := s.opts.Image().Level(); level < metadata.LevelOfSchemas {
-		return errorResponse(failure(subjects.CodeNotAvailable, "The schema registry is not available yet: %v.", &metadata.LevelTooLowError{Needs: metadata.LevelOfSchemas, Finalized: level}))
-	}
 	c, err := s.newCall(ctx, r)
 	if err != nil {
 		return errorResponse(err)

@@ -92,14 +92,6 @@ func (q configChange) checked() (c config, err error) {
 	return c, nil
 }
 
-// storable leaves out what an older broker would not keep. The strict policy is in force anyway.
-func (c *call) storable(next config) config {
-	if !c.hasNewForms() {
-		next.Policy = ""
-	}
-	return next
-}
-
 // replaceConfig stores an imported configuration, and reports whether that has changed anything.
 func (c *call) replaceConfig(tx *store.Tx, subject string, imported subjects.Config) (isChanged bool, _ error) {
 	var q configChange
@@ -111,7 +103,6 @@ func (c *call) replaceConfig(tx *store.Tx, subject string, imported subjects.Con
 	if e, ok := err.(*subjects.Error); ok {
 		return false, failure(e.Code, "The configuration of subject '%s' cannot be imported. %s", subject, e.Message)
 	}
-	next = c.storable(next)
 	last, _ := ownConfig(tx, subject)
 	before, _ := json.Marshal(last)
 	if after, _ := json.Marshal(next); string(before) == string(after) {
@@ -177,7 +168,7 @@ func (c *call) putConfig() (any, error) {
 	response.Level = ""
 	_, err = update(c, func(tx *store.Tx) (struct{}, error) {
 		last, _ := ownConfig(tx, c.subject)
-		tx.SetSetting(store.Config, c.subject, c.storable(next.over(last)))
+		tx.SetSetting(store.Config, c.subject, next.over(last))
 		return struct{}{}, c.checkMode(tx, c.subject, readWrite, importing)
 	})
 	if err == nil {

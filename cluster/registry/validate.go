@@ -18,7 +18,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 	"github.com/kraftgo/kraftgo/cluster/schemas/protobuf"
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -166,7 +165,6 @@ func (p *part) String() string {
 var (
 	errMissing   = errors.New("the registry must be asked")
 	errUnchecked = errors.New("the registry has not answered")
-	errNotYet    = errors.New("such records are refused after the finalize of the upgrade")
 )
 
 func (v *validator) visit(r *batch.Record) bool {
@@ -270,10 +268,6 @@ func (v *validator) checkData(p *part, message []int, data []byte) error {
 	if err == nil || errors.Is(err, schema.ErrUnchecked) {
 		return err
 	}
-	// During an upgrade, all brokers refuse the same records.
-	if v.s.opts.Image().Level() < metadata.LevelOfThoroughValidation && a.parsed.Validate(message, data) == nil {
-		return fmt.Errorf("it does not fit schema %d (%w): %w", a.id, errNotYet, err)
-	}
 	return fmt.Errorf("it does not fit schema %d: %w", a.id, err)
 }
 
@@ -292,7 +286,7 @@ func (v *validator) note(errs [2]error) {
 		case err == nil || err == errUnchecked:
 		case errors.Is(err, schema.ErrUnchecked):
 			v.firstUnchecked = cmp.Or(v.firstUnchecked, err.Error())
-		case v.parts[i].rule.OnlyCounts || errors.Is(err, errNotYet):
+		case v.parts[i].rule.OnlyCounts:
 			counted = i
 		default:
 			if v.refused++; len(v.errors) == 0 || len(v.errors) < min(batch.MaxRecordErrors, *v.ErrorsLeft) {

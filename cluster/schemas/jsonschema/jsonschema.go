@@ -244,8 +244,6 @@ type parsed struct {
 	hasUnevaluated  bool
 	hasDynamic      bool
 	hasBacktracking bool
-
-	hasMetaSchema bool
 }
 
 func (s *parsed) Format() schema.Format  { return schema.JSON }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/schemas/internal/jsontext"
-	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 )
 
 // A meta-schema accepts the schemas of its draft. It is put together from the tables here, since nothing is fetched.
@@ -124,13 +123,6 @@ func (p *parser) addMetaSchema(u *url.URL) (*resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.hasMetaSchema = true
 	p.memoryBytes += root.Document().MemoryBytes()
 	return p.addText(root, u)
-}
-
-// NeedsMetaSchema reports whether a schema refers to the meta-schema of a draft without having it among its references.
-func NeedsMetaSchema(s schema.Schema) bool {
-	p, ok := s.(*parsed)
-	return ok && p.hasMetaSchema
 }
