@@ -26,7 +26,6 @@ const (
 	logsName     = "logs"
 	// SecretName is the name of the file that has the cluster's secret.
 	SecretName       = "secret"
-	encryptedName    = "encrypted"    // exists if the node refuses plain connections from other nodes
 	knownSecretsName = "secrets.json" // all secrets of the cluster that the node accepts
 )
 

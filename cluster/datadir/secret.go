@@ -60,29 +60,6 @@ func KeptSecret(dir string) ([]byte, error) {
 	return ReadSecret(name)
 }
 
-// EncryptsConnections reports whether this node accepted only encrypted connections from other
-// nodes when it ran last. A node does that as soon as all nodes of its cluster can encrypt.
-func (d *Dir) EncryptsConnections() (bool, error) { return encryptsConnections(d.Path) }
-
-func encryptsConnections(dir string) (bool, error) {
-	_, err := os.Stat(filepath.Join(dir, encryptedName))
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("find out whether connections between nodes are encrypted: %w", err)
-	}
-	return true, nil
-}
-
-// NoteEncryption notes for later starts that plain connections are refused.
-func (d *Dir) NoteEncryption() error {
-	if err := vfs.WritePrivateFile(filepath.Join(d.Path, encryptedName), nil); err != nil {
-		return fmt.Errorf("note that connections between nodes are encrypted: %w", err)
-	}
-	return nil
-}
-
 // Secrets are the secrets that a node knows, with the newest first.
 type Secrets struct {
 	Known [][]byte `json:"known"`
@@ -94,18 +71,13 @@ type Secrets struct {
 // started with; nil: the one in its directory.
 //
 // If that secret is new, the cluster may be replacing its former secret by this one. The node then
-// also needs the former secrets, until the other nodes have the new one. But if the node does not
-// encrypt its connections yet, it can have only one secret at a time, and ReadSecrets returns only
-// the newest.
+// also needs the former secrets, until the other nodes have the new one.
 func ReadSecrets(dir string, given []byte) (s Secrets, err error) {
 	newest := given
 	if len(given) == 0 {
 		if newest, err = KeptSecret(dir); err != nil || len(newest) == 0 {
 			return s, err
 		}
-	}
-	if encrypted, err := encryptsConnections(dir); err != nil || !encrypted {
-		return Secrets{Known: [][]byte{newest}, Gossip: newest}, err
 	}
 	name := filepath.Join(dir, knownSecretsName)
 	b, err := readFile(name)

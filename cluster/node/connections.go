@@ -8,7 +8,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -22,9 +21,6 @@ type connections struct {
 	secrets  *secrets.Ring // nil: the cluster has none
 	// secretGiven is true if the newest secret did not come from the data directory.
 	secretGiven bool
-	// encryptionRequired is true if all nodes of the cluster can encrypt. This node then refuses
-	// plain connections.
-	encryptionRequired atomic.Bool
 	// refusals counts how often gossip has reported that all nodes refuse this one. Only the
 	// goroutine of gossip uses it.
 	refusals int
@@ -38,7 +34,7 @@ func (n *Node) connectionOptions() rpc.Options {
 			id.HoldsHistory = n.dir.HoldsHistory(n.metadata.Image())
 			return id
 		},
-		Secrets: n.connections.secrets, RequiresEncryption: n.connections.encryptionRequired.Load, Check: n.checkNode, Log: n.log, Dial: n.testHooks.Dial,
+		Secrets: n.connections.secrets, Check: n.checkNode, Log: n.log, Dial: n.testHooks.Dial,
 		OnPeerDisconnected: func(peer rpc.Identity) { n.controlPlane.suspect(peer.Directory) },
 	}
 }
@@ -63,25 +59,6 @@ func (n *Node) checkNode(other rpc.Identity) error {
 		return fmt.Errorf("broker %d has registered generation %d of its directory from another process: two nodes run from copies of one directory, or the refused node runs from an older copy. Stop it, remove its copy, and let it join with a new directory: see 'Replace a node' in 'kraftgo manual repair'", b.Broker, b.Generation)
 	}
 	return nil
-}
-
-// requireEncryption is called with every new image of the metadata. When the metadata has reached
-// [metadata.LevelOfEncryption], all nodes can encrypt. This node then refuses plain connections,
-// also after it has started again.
-func (n *Node) requireEncryption(image *metadata.Image) {
-	c := &n.connections
-	if c.secrets == nil || image.Level() < metadata.LevelOfEncryption || !c.encryptionRequired.CompareAndSwap(false, true) {
-		return
-	}
-	if err := n.dir.NoteEncryption(); err != nil {
-		n.run.fail(err)
-	}
-	select {
-	case <-n.controlPlane.opened:
-		c.listener.CloseOutdated()
-	default: // openMetadata closes the plain connections when it has set the listener
-	}
-	n.log.Info("connections with other nodes are encrypted, and plain ones refused")
 }
 
 // keepSecrets writes the secrets that this node was started with into the data directory.

@@ -68,7 +68,6 @@ func (n *Node) openMetadata() (err error) {
 		deletions.Follow(image, records)
 		n.security.FollowCredentials(image, records)
 		n.controlPlane.changeLog.logChanges(image, records)
-		n.requireEncryption(image)
 		if n.testHooks.Applied != nil {
 			n.testHooks.Applied(image)
 		}
@@ -105,7 +104,6 @@ func (n *Node) openMetadata() (err error) {
 	}
 	n.exposeMetadataHash()
 	close(n.controlPlane.opened)
-	n.connections.listener.CloseOutdated() // encryption may have become necessary meanwhile
 	if n.config.Found {
 		return n.foundCluster()
 	}

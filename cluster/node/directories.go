@@ -70,11 +70,6 @@ func (n *Node) openDirectory() (err error) {
 	}
 	n.partitions.openReserve(c.Data)
 	n.connections.brokerID.Store(int32(n.dir.Broker))
-	if encrypted, err := n.dir.EncryptsConnections(); err != nil {
-		return err
-	} else if encrypted {
-		n.connections.encryptionRequired.Store(true)
-	}
 	n.last = laststart.New(n.dir, c.Settings, c.Flags)
 	n.last.Inherit(n.inherited, n.log)
 	if !c.Found && !c.Join {

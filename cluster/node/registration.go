@@ -71,7 +71,7 @@ func (n *Node) register() error {
 	if n.HasSecret() {
 		r := protection.SecretReplacer{
 			Data: n.config.Data, File: n.config.Settings["cluster.secret.file"], Log: n.log, Context: n.run.ctx, Dir: n.dir, Metadata: n.metadata, Gossip: n.gossip.Load(),
-			Secrets: n.connections.secrets, Client: client, Listener: n.connections.listener, RequiresEncryption: n.connections.encryptionRequired.Load, Duties: n.duties,
+			Secrets: n.connections.secrets, Client: client, Listener: n.connections.listener, Duties: n.duties,
 		}
 		n.run.background.Go(r.ReplaceSecrets)
 	}

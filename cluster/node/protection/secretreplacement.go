@@ -51,8 +51,6 @@ type SecretReplacer struct {
 	Secrets  *secrets.Ring
 	Client   *calls.Client
 	Listener *rpc.Listener
-	// RequiresEncryption reports whether all nodes of the cluster can encrypt.
-	RequiresEncryption func() bool
 
 	Duties *background.TaskStatuses // may be nil
 }
@@ -67,22 +65,20 @@ func (r *SecretReplacer) ReplaceSecrets() {
 	worker := r.Duties.Start(r.Context, background.Secret, "")
 	for {
 		worker.Expect(secretInterval)
-		if r.RequiresEncryption() {
-			text := ""
-			err := r.readNewSecret()
-			r.reportReading(worker, err)
-			if err != nil {
-				text = err.Error()
-			}
-			if text != "" && text != lastFault {
-				r.Log.Warn("could not check whether the cluster has a new secret; this node goes on with the secret that it has", "error", text)
-			}
-			lastFault = text
-			if len(r.Secrets.All()) > 1 {
-				if err := r.continueReplacement(); err != nil && time.Since(waitLogged) > secretLogInterval {
-					r.Log.Info("the cluster has a new secret, and still accepts the former one", "reason", err)
-					waitLogged = time.Now()
-				}
+		text := ""
+		err := r.readNewSecret()
+		r.reportReading(worker, err)
+		if err != nil {
+			text = err.Error()
+		}
+		if text != "" && text != lastFault {
+			r.Log.Warn("could not check whether the cluster has a new secret; this node goes on with the secret that it has", "error", text)
+		}
+		lastFault = text
+		if len(r.Secrets.All()) > 1 {
+			if err := r.continueReplacement(); err != nil && time.Since(waitLogged) > secretLogInterval {
+				r.Log.Info("the cluster has a new secret, and still accepts the former one", "reason", err)
+				waitLogged = time.Now()
 			}
 		}
 		select {

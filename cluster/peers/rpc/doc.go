@@ -19,17 +19,9 @@
 //
 // # Encryption
 //
-// If the cluster has a secret, its nodes can encrypt streams with TLS 1.3. The dialler then begins
+// If the cluster has a secret, its nodes encrypt all streams with TLS 1.3. The dialler then begins
 // with the TLS handshake, and all of the above is sent inside. The certificates are derived from
-// the secret (package secrets).
-//
-// The first release could not encrypt. So a cluster requires encryption only when all its nodes run
-// a newer program. The function [Options.RequiresEncryption] reports whether encryption is
-// required. While it returns false, a node dials plain streams, and accepts plain and encrypted
-// ones. Once it returns true, the node refuses plain streams, and dials encrypted ones. A dialler
-// that does not know yet that encryption is required learns it from the refusal, and dials again
-// with encryption. An impostor that accepts a plain stream instead of refusing it gains nothing: it
-// must still prove that it knows the secret.
+// the secret (package secrets). A node that has a secret refuses plain streams.
 //
 // # Which goroutine calls what
 //

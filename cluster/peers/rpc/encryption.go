@@ -14,25 +14,10 @@ import (
 )
 
 // reasonPlain is the reason why a plain connection is refused. It is a part of the protocol: from
-// this text, the dialler knows that it must encrypt. An older program, which cannot encrypt, logs
-// the text.
+// this text, a joining node of release 0.7 knows that it must dial again with encryption.
 const reasonPlain = "the nodes of this cluster encrypt their connections, which needs kraftgo 0.2 or newer"
 
-var errPlain = errors.New(reasonPlain)
-
-// decodeReason returns the reason of a refused handshake as an error.
-func decodeReason(why string) error {
-	if why == reasonPlain {
-		return errPlain
-	}
-	return errors.New(why)
-}
-
-// needsEncryption reports whether err says that the dialled node has refused this one because the
-// connection was plain.
-func needsEncryption(err error) bool {
-	return errors.Is(err, ErrRefused) && errors.Is(err, errPlain)
-}
+var errPlain = errors.New("the connection is plain")
 
 // firstByteTLS begins every TLS connection. No [Kind] has this value.
 const firstByteTLS = 22
@@ -72,7 +57,7 @@ func (o *Options) accept(ctx context.Context, conn net.Conn, guest *preauth.Gues
 	}
 	peeked := socket.Unread(conn, first)
 	if first != firstByteTLS {
-		k, peer, err = o.acceptHandshake(peeked, o.Secrets.Newest(), o.mustEncrypt())
+		k, peer, err = o.acceptHandshake(peeked, nil)
 		return conn, nil, k, peer, err
 	}
 	if o.Secrets == nil {
@@ -85,6 +70,6 @@ func (o *Options) accept(ctx context.Context, conn net.Conn, guest *preauth.Gues
 	if secret, err = o.Secrets.Negotiated(c.ConnectionState()); err != nil {
 		return nil, nil, 0, Identity{}, fmt.Errorf("%w: %w", ErrSecret, err)
 	}
-	k, peer, err = o.acceptHandshake(c, secret, false)
+	k, peer, err = o.acceptHandshake(c, secret)
 	return c, secret, k, peer, err
 }

@@ -8,10 +8,8 @@ import (
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/peers/secrets"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -41,24 +39,19 @@ func (c *recordedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// If both sides have the cluster's secret, a stream is encrypted as soon as one of them requires
-// it. A node requires encryption once it knows that all nodes of the cluster can encrypt.
+// A stream is encrypted if the nodes have a secret.
 func TestWhichStreamsAreEncrypted(t *testing.T) {
-	required := func() bool { return true }
 	for _, c := range []struct {
 		name              string
 		dialler, acceptor func(*Options) // change the options; nil: no change
 		wantEncrypted     bool
 		wantErr           string // a part of the dialler's error; "": none
 	}{
-		{"neither requires it", nil, nil, false, ""},
-		{"both require it", func(o *Options) { o.RequiresEncryption = required }, func(o *Options) { o.RequiresEncryption = required }, true, ""},
-		{"only the dialler requires it", func(o *Options) { o.RequiresEncryption = required }, nil, true, ""},
-		{"only the acceptor requires it", nil, func(o *Options) { o.RequiresEncryption = required }, true, ""},
-		{"neither has a secret", func(o *Options) { o.Secrets, o.RequiresEncryption = nil, required }, func(o *Options) { o.Secrets, o.RequiresEncryption = nil, required }, false, ""},
-		{"the dialler has another secret", func(o *Options) { o.Secrets, o.RequiresEncryption = secrets.NewRing([]byte("x")), required }, nil, false, "all nodes need the same --secret-file"},
-		{"only the dialler has a secret", func(o *Options) { o.RequiresEncryption = required }, func(o *Options) { o.Secrets = nil }, false, "has no --secret-file"},
-		{"only the acceptor has a secret", func(o *Options) { o.Secrets = nil }, func(o *Options) { o.RequiresEncryption = required }, false, reasonPlain},
+		{"both have the secret", nil, nil, true, ""},
+		{"neither has a secret", noSecret, noSecret, false, ""},
+		{"the dialler has another secret", func(o *Options) { o.Secrets = secrets.NewRing([]byte("x")) }, nil, false, "all nodes need the same --secret-file"},
+		{"only the dialler has a secret", nil, noSecret, false, "has no --secret-file"},
+		{"only the acceptor has a secret", noSecret, nil, false, reasonPlain},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l, _ := listen(t, nodeOptions(1, c.acceptor))
@@ -98,7 +91,7 @@ func TestWhichStreamsAreEncrypted(t *testing.T) {
 	}
 }
 
-// A dialler that requires encryption never sends its handshake in clear. This is so even if the
+// A dialler that has a secret never sends its handshake in clear. This is so even if the
 // other side accepts only plain connections.
 func TestADiallerThatEncryptsSendsNothingPlain(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -114,46 +107,13 @@ func TestADiallerThatEncryptsSendsNothingPlain(t *testing.T) {
 		}
 	}()
 	traffic := &lockedText{}
-	o := nodeOptions(2, func(o *Options) { o.RequiresEncryption = func() bool { return true } })
+	o := nodeOptions(2, nil)
 	recordTraffic(&o, traffic)
 	if _, err := Dial(t.Context(), o, l.Addr().String(), KindRPC, wire.UUID{}); err == nil {
 		t.Error("Dial returned no error for a node that does not encrypt; want one")
 	}
 	if strings.Contains(traffic.String(), handshakeMagic) {
 		t.Error("the dialler sent its handshake in clear; want only TLS")
-	}
-}
-
-// When the cluster begins to require encryption, plain streams are closed, and calls go on over new
-// ones.
-func TestPlainStreamsAreClosed(t *testing.T) {
-	var required atomic.Bool
-	l, _ := listen(t, nodeOptions(1, func(o *Options) { o.RequiresEncryption = required.Load }))
-	l.Serve(echo{})
-	traffic := &lockedText{}
-	o := nodeOptions(2, nil)
-	recordTraffic(&o, traffic)
-	c := NewClient(o, l.Addr().String(), wire.UUID{1})
-	defer c.Close()
-	call := func(text string) error {
-		response, err := c.Call(t.Context(), 7, []byte(text))
-		if err == nil && string(response) != text {
-			t.Fatalf("got the response %q, want %q", response, text)
-		}
-		return err
-	}
-	if err := call("first message"); err != nil {
-		t.Fatal(err)
-	}
-	required.Store(true)
-	l.CloseOutdated()
-	wait.Until(t, "a call succeeds over a new stream", func() bool { return call("second message") == nil })
-	if seen := traffic.String(); !strings.Contains(seen, "first message") || strings.Contains(seen[strings.LastIndex(seen, reasonPlain):], "second message") {
-		t.Errorf("the traffic was %q; want the first message in clear, and the second one encrypted after the refusal", seen)
-	}
-	l.CloseOutdated()
-	if err := call("third message"); err != nil {
-		t.Errorf("a call over the encrypted stream after CloseOutdated: %v; want no error", err)
 	}
 }
 
@@ -166,14 +126,14 @@ func (echo) Handle(_ context.Context, _ Identity, _ Method, body []byte) ([]byte
 
 func (echo) HandleNotification(Identity, Method, []byte) error { return errors.ErrUnsupported }
 
-// Encrypted and plain streams can be opened at the same time.
-func TestManyEncryptedAndPlainStreams(t *testing.T) {
+// Many encrypted streams can be opened at the same time.
+func TestManyEncryptedStreams(t *testing.T) {
 	l, _ := listen(t, nodeOptions(1, nil))
 	l.Serve(echo{})
 	var all sync.WaitGroup
 	for i := range 20 {
 		all.Go(func() {
-			c := NewClient(nodeOptions(2, func(o *Options) { o.RequiresEncryption = func() bool { return i%2 == 0 } }), l.Addr().String(), wire.UUID{1})
+			c := NewClient(nodeOptions(2, nil), l.Addr().String(), wire.UUID{1})
 			defer c.Close()
 			large := bytes.Repeat([]byte{byte(i)}, 1<<20)
 			if response, err := c.Call(t.Context(), 7, large); err != nil || !bytes.Equal(response, large) {
@@ -184,15 +144,19 @@ func TestManyEncryptedAndPlainStreams(t *testing.T) {
 	all.Wait()
 }
 
-// Released nodes send these bytes, and dial again with encryption when they get them.
+// A joining node of release 0.7 has the secret, and first dials without TLS. It dials again with TLS only
+// after this refusal.
 func TestReleasedRefusalOfAPlainConnection(t *testing.T) {
 	const why = "the nodes of this cluster encrypt their connections, which needs kraftgo 0.2 or newer"
-	for reason, want := range map[string]bool{why: true, "another reason": false} {
-		acceptor, dialler := net.Pipe()
-		refusal := make(chan error, 1)
-		go func() { refusal <- refuse(acceptor, 4, reason) }()
-		if err := readStatus(dialler); needsEncryption(err) != want || errors.Is(<-refusal, errPlain) != want {
-			t.Errorf("got %v; want both sides to take it for a demand to encrypt: %t", err, want)
-		}
+	l, _ := listen(t, nodeOptions(1, nil))
+	c, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	o := nodeOptions(2, nil)
+	_, err = o.dialHandshake(c, o.Secrets.Newest(), KindRPC, wire.UUID{1})
+	if !errors.Is(err, statusErrors[4]) || !strings.HasSuffix(err.Error(), "it says: "+why) {
+		t.Errorf("got %v; want the status 4 with the reason %q", err, why)
 	}
 }

@@ -26,9 +26,9 @@ const (
 	KindRaft         Kind = 0x80 + iota // the transport of raft
 	KindRPC                             // calls
 	KindFetch                           // fetches of followers, in the protocol of Kafka
-	KindConsole                         // requests that a console makes for a browser; only from metadata.LevelOfConsole on
-	KindClient                          // the connection of a client that another broker passes on; only from metadata.LevelOfSharedPort on
-	KindConsoleRelay                    // the HTTP requests that a console relays; only from metadata.LevelOfConsoleRelay on
+	KindConsole                         // requests that a console makes for a browser
+	KindClient                          // the connection of a client that another broker passes on
+	KindConsoleRelay                    // the HTTP requests that a console relays
 	kindEnd                             // the number after the last kind
 )
 
@@ -251,13 +251,13 @@ func readStatus(c net.Conn) error {
 	if err != nil {
 		return fmt.Errorf("%w: could not read its reason: %w", refusal, err)
 	}
-	return fmt.Errorf("%w: it says: %w", refusal, decodeReason(string(why)))
+	return fmt.Errorf("%w: it says: %s", refusal, why)
 }
 
 // acceptHandshake does the acceptor's part of the handshake. It returns the kind of the stream, and
-// the identity of the other node. If refusePlain is true, it refuses the dialler with the reason
-// that connections must be encrypted.
-func (o *Options) acceptHandshake(c net.Conn, secret []byte, refusePlain bool) (Kind, Identity, error) {
+// the identity of the other node. The parameter secret is nil if the connection is plain, which a
+// node with a secret refuses.
+func (o *Options) acceptHandshake(c net.Conn, secret []byte) (Kind, Identity, error) {
 	opening := make([]byte, 1+len(handshakeMagic)+1)
 	if _, err := io.ReadFull(c, opening); err != nil {
 		return 0, Identity{}, fmt.Errorf("handshake: %w", err)
@@ -277,8 +277,8 @@ func (o *Options) acceptHandshake(c net.Conn, secret []byte, refusePlain bool) (
 	if err != nil {
 		return 0, Identity{}, err
 	}
-	if refusePlain {
-		return 0, theirs.identity, refuse(c, refused, reasonPlain)
+	if secret == nil && o.Secrets != nil {
+		return 0, theirs.identity, errors.Join(refuse(c, refused, reasonPlain), errPlain)
 	}
 	ours, err := o.hello(wire.UUID{})
 	if err != nil {
@@ -322,7 +322,7 @@ func refuse(c net.Conn, s status, why string) error {
 	if s == refused {
 		refusal = ErrUnwanted // the other side returns ErrRefused
 	}
-	err := fmt.Errorf("%w: %w", refusal, decodeReason(why))
+	err := fmt.Errorf("%w: %s", refusal, why)
 	if _, writeErr := c.Write(appendSized([]byte{byte(s)}, []byte(why))); writeErr != nil {
 		return errors.Join(err, writeErr)
 	}

@@ -26,10 +26,7 @@ type Options struct {
 	// Secrets are those of the cluster; nil: it has none. Then no node can prove its identity, so
 	// the node must listen on loopback only.
 	Secrets *secrets.Ring
-	// RequiresEncryption reports whether the cluster requires encryption: it has a secret, and all
-	// its nodes can encrypt. Then plain connections are refused. nil: encryption is not required.
-	RequiresEncryption func() bool
-	Dial               func(ctx context.Context, address string) (net.Conn, error) // [TCP]
+	Dial    func(ctx context.Context, address string) (net.Conn, error) // [TCP]
 	// Check is called after the other node has proved that it knows the secret. It returns an error
 	// to refuse that node, which gets the text of the error.
 	Check func(peer Identity) error
@@ -85,11 +82,6 @@ func setDefault[T comparable](p *T, v T) {
 	}
 }
 
-// mustEncrypt reports whether this node refuses plain connections, and dials encrypted ones.
-func (o *Options) mustEncrypt() bool {
-	return o.Secrets != nil && o.RequiresEncryption != nil && o.RequiresEncryption()
-}
-
 // Conn is a stream after its handshake.
 type Conn struct {
 	net.Conn
@@ -125,23 +117,15 @@ func Dial(ctx context.Context, o Options, address string, k Kind, expectedDirect
 	o = o.withDefaults()
 	ctx, cancel := context.WithTimeout(ctx, o.HandshakeTimeout)
 	defer cancel()
-	encrypt := o.mustEncrypt()
-	c, err := o.dial(ctx, address, k, expectedDirectory, encrypt)
-	if !encrypt && o.Secrets != nil && needsEncryption(err) {
-		c, err = o.dial(ctx, address, k, expectedDirectory, true)
-	}
-	return c, err
-}
-
-func (o *Options) dial(ctx context.Context, address string, k Kind, expectedDirectory wire.UUID, encrypt bool) (*Conn, error) {
 	socket, err := o.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	// When ctx ends, the deadline in the past makes the handshake fail at once.
 	stop := context.AfterFunc(ctx, func() { _ = socket.SetDeadline(time.Unix(1, 0)) })
-	c, secret := socket, o.Secrets.Newest()
-	if encrypt {
+	c := socket
+	var secret []byte
+	if o.Secrets != nil {
 		c, secret, err = o.encryptDialled(ctx, socket)
 	}
 	var peer Identity
@@ -327,16 +311,14 @@ func (s *Listener) setSecret(c net.Conn, secret []byte) {
 	}
 }
 
-// CloseOutdated closes all connections that would be refused if they were opened now: plain ones
-// where [Options.RequiresEncryption] returns true, and those that are encrypted with a secret that
-// the node has removed. The other nodes then connect again.
+// CloseOutdated closes all connections that are encrypted with a secret that the node has removed.
+// The other nodes then connect again.
 func (s *Listener) CloseOutdated() {
 	known := s.opts.Secrets.State().Known
-	mustEncrypt := s.opts.mustEncrypt()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c, secret := range s.mu.conns {
-		if secret == "" && mustEncrypt || secret != "" && !slices.Contains(known, secret) {
+		if secret != "" && !slices.Contains(known, secret) {
 			_ = c.Close() // an error would change nothing
 		}
 	}
@@ -359,8 +341,8 @@ func (s *Listener) handshakeAndServe(c net.Conn, guest *preauth.Guest) {
 	guest.Leave()
 	if err != nil {
 		level, message := slog.LevelDebug, "node refused"
-		// The refusal of a plain connection is not worth a warning. A node that can encrypt dials
-		// again with encryption, and an older one logs the reason itself.
+		// The refusal of a plain connection is not worth a warning. A joining node of release 0.7
+		// dials again with encryption, and a node without a secret logs the reason itself.
 		if isAbandoned(err) {
 			message = "connection closed during the handshake"
 		} else if !errors.Is(err, errPlain) && s.shouldWarn(peer, err) {

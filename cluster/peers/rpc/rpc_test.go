@@ -121,13 +121,11 @@ func TestRefusals(t *testing.T) {
 		wantText          string         // a part of that error's text
 		wantLog           string         // what the acceptor must log; "": not checked
 	}{
-		"another cluster":                {inOtherCluster, nil, wire.UUID{1}, ErrOtherCluster, "a seed of its own cluster", ""},
-		"a wiped directory":              {nil, nil, wire.UUID{9}, ErrUnexpectedNode, "directory CQAAAAAAAAAAAAAAAAAAAA was expected, directory AQAAAAAAAAAAAAAAAAAAAA is there", "was expected"},
-		"another secret":                 {func(o *Options) { o.Secrets = secrets.NewRing([]byte("x")) }, nil, wire.UUID{1}, ErrSecret, "all nodes need the same --secret-file", "it says: the two nodes do not prove"},
-		"only the dialler has a secret":  {func(o *Options) { o.Secrets = nil }, nil, wire.UUID{1}, ErrSecret, "one of the two nodes has a secret", "has a secret"},
-		"only the acceptor has a secret": {nil, func(o *Options) { o.Secrets = nil }, wire.UUID{1}, ErrSecret, "one of the two nodes has a secret", "has a secret"},
-		"the acceptor checks":            {refuseAll, nil, wire.UUID{1}, ErrRefused, "broker 2 is an older copy", "broker 2 is an older copy"},
-		"the dialler checks":             {nil, refuseAll, wire.UUID{1}, ErrUnwanted, "broker 1 is an older copy", ""},
+		"another cluster":     {inOtherCluster, nil, wire.UUID{1}, ErrOtherCluster, "a seed of its own cluster", ""},
+		"a wiped directory":   {nil, nil, wire.UUID{9}, ErrUnexpectedNode, "directory CQAAAAAAAAAAAAAAAAAAAA was expected, directory AQAAAAAAAAAAAAAAAAAAAA is there", "was expected"},
+		"another secret":      {func(o *Options) { o.Secrets = secrets.NewRing([]byte("x")) }, nil, wire.UUID{1}, ErrSecret, "all nodes need the same --secret-file", "secret does not match"},
+		"the acceptor checks": {refuseAll, nil, wire.UUID{1}, ErrRefused, "broker 2 is an older copy", "broker 2 is an older copy"},
+		"the dialler checks":  {nil, refuseAll, wire.UUID{1}, ErrUnwanted, "broker 1 is an older copy", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, log := listen(t, nodeOptions(1, c.acceptor))
@@ -200,7 +198,7 @@ func handshakeThrough(t *testing.T, change func(toAcceptor bool, position int, b
 	accepted := make(chan error)
 	go func() {
 		o := nodeOptions(1, nil)
-		_, _, err := o.acceptHandshake(acceptor, secret, false)
+		_, _, err := o.acceptHandshake(acceptor, secret)
 		acceptor.Close()
 		accepted <- err
 	}()
@@ -267,7 +265,7 @@ func TestAReplayedHandshakeFails(t *testing.T) {
 	go func() { _, _ = near.Write(sent) }()
 	go func() { _, _ = io.Copy(io.Discard, near) }()
 	o := nodeOptions(1, nil)
-	if _, _, err := o.acceptHandshake(far, secret, false); !errors.Is(err, ErrSecret) {
+	if _, _, err := o.acceptHandshake(far, secret); !errors.Is(err, ErrSecret) {
 		t.Fatalf("got error %v, want %v", err, ErrSecret)
 	}
 }
@@ -560,16 +558,19 @@ func (h notificationHandler) Handle(context.Context, Identity, Method, []byte) (
 	return nil, nil
 }
 
+// noSecret makes the connections plain. TryNotify sends nothing on an encrypted one.
+func noSecret(o *Options) { o.Secrets = nil }
+
 // Notifications arrive in the order in which they are sent, whatever their size, and whether
 // TryNotify or Notify has sent them. Without a connection, TryNotify sends nothing.
 func TestNotificationsArriveInOrder(t *testing.T) {
-	l, _ := listen(t, nodeOptions(1, nil))
+	l, _ := listen(t, nodeOptions(1, noSecret))
 	received := make(chan int, 10_000)
 	l.Serve(notificationHandler(func(_ Method, body []byte) error {
 		received <- int(binary.BigEndian.Uint32(body))
 		return nil
 	}))
-	c := client(t, nodeOptions(2, nil), l)
+	c := client(t, nodeOptions(2, noSecret), l)
 	onLost := func() { t.Error("onLost was called; want no call, since no notification was lost") }
 	if c.TryNotify(1, []byte{0, 0, 0, 0}, onLost) {
 		t.Fatal("TryNotify returned true without a connection; want false")
@@ -604,7 +605,7 @@ func TestNotificationsArriveInOrder(t *testing.T) {
 // The sender's function onLost is called when the other side could not handle a notification. When
 // the connection breaks, it is called even for a notification that the other side has handled.
 func TestLostNotificationsAreReported(t *testing.T) {
-	l, _ := listen(t, nodeOptions(1, nil))
+	l, _ := listen(t, nodeOptions(1, noSecret))
 	received := make(chan Method, 10)
 	l.Serve(notificationHandler(func(m Method, _ []byte) error {
 		received <- m
@@ -613,7 +614,7 @@ func TestLostNotificationsAreReported(t *testing.T) {
 		}
 		return nil
 	}))
-	c := client(t, nodeOptions(2, nil), l)
+	c := client(t, nodeOptions(2, noSecret), l)
 	onLost := map[Method]chan struct{}{1: make(chan struct{}, 10), 2: make(chan struct{}, 10)}
 	notify := func(m Method) {
 		t.Helper()

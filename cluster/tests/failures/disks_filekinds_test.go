@@ -30,7 +30,6 @@ var fileKinds = []fileKind{
 	{pattern: "node.pem"},
 	{pattern: "peers.json", notFlipped: isOfFollower},
 	{pattern: "admin.properties", notFlipped: isNeverRead},
-	{pattern: "encrypted", notFlipped: isMarker},
 	{pattern: "kraftgo.lock", notFlipped: isMarker},
 
 	{pattern: "metadata/raft.db"},

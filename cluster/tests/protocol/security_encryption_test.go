@@ -99,10 +99,5 @@ func TestNodesWithASecretEncrypt(t *testing.T) {
 		if (found > 0) != (secret == nil) || sent == 0 {
 			t.Errorf("with the secret %q, the text of the records was seen in clear %d times, in %d bytes that nodes sent or received; want more than 0 bytes, and the text only if there is no secret", secret, found, sent)
 		}
-		for _, n := range nodes {
-			if encrypted, err := n.Dir().EncryptsConnections(); err != nil || encrypted != (secret != nil) {
-				t.Errorf("with the secret %q, the data directory has EncryptsConnections() = %v (%v), want %v", secret, encrypted, err, secret != nil)
-			}
-		}
 	}
 }
