@@ -187,6 +187,7 @@ func TestTombstonesAgeOnlyByAnAgreedTime(t *testing.T) {
 		if _, err := c.log.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
+		c.log.AllowRemovalBelow(c.log.CleanedTo())
 		done, err := c.log.Clean(Cleaning{Limit: c.log.End(), Keys: clean.NewOffsetMap(1<<20, clean.Seed{})})
 		if err != nil {
 			t.Fatal(err)

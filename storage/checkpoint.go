@@ -104,8 +104,5 @@ func (l *Log) checkRoom() error {
 
 // writeEpochs writes what [epochCache.encode] has returned, durably.
 func (l *Log) writeEpochs(content []byte) error {
-	if l.config.AddsChecksums() {
-		content = format.AddChecksum(content)
-	}
-	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, content)
+	return vfs.WriteFile(l.config.FS, l.config.Dir+"/"+format.EpochsFile, format.AddChecksum(content))
 }

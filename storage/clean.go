@@ -23,12 +23,6 @@ type Cleaning struct {
 	// Keys is the memory for keys. If it is too small for all of them, more calls of Clean are
 	// needed.
 	Keys *clean.OffsetMap
-	// KeepExpired makes tombstones and transaction markers stay, even if they are older than
-	// Compaction.DeleteRetention. It must be set while another replica may lack one of them.
-	// Otherwise that replica would keep the deleted key, or take the records of an aborted
-	// transaction for a part of the producer's next one. A log with Options.SharedRemoval ignores
-	// KeepExpired.
-	KeepExpired bool
 	// Pace may wait, to slow down the cleaning. After a portion was read, Pace is called with its
 	// size in bytes as the first argument, and 0 as the second one. After a portion was written to
 	// the disk, Pace is called with 0 and the size of that portion. If Pace returns an error, the
@@ -78,7 +72,7 @@ func (c compactor) clean(how Cleaning) (Cleaned, error) {
 	if err != nil || p.dirt.DirtyBytes == 0 {
 		return Cleaned{}, err
 	}
-	w := cleaningWork{compactor: c, plan: &p, keepExpired: how.KeepExpired, callersPace: how.Pace}
+	w := cleaningWork{compactor: c, plan: &p, callersPace: how.Pace}
 	if err = w.run(how.Keys); errors.Is(err, errSegmentsChanged) || errors.Is(err, errCompactionOff) {
 		return w.done, nil
 	}
@@ -109,7 +103,6 @@ func (c compactor) reportedError(segments []*logSegment, cuts uint64, err error)
 type cleaningWork struct {
 	compactor
 	plan        *cleaningPlan
-	keepExpired bool                          // Cleaning.KeepExpired
 	callersPace func(read, written int) error // Cleaning.Pace
 	// outdated has the batches that the second pass removes without reading them. It is empty
 	// during the first pass.
@@ -198,11 +191,8 @@ func (w *cleaningWork) storeRemovalOffset() (below wire.Offset, err error) {
 	err = w.whileUncut(func() error {
 		s := l.Compacted()
 		below = min(s.RemovedBelow, s.CleanedTo)
-		return l.compacted.storeRemoved(s.RemovedBelow, wire.NoLeaderEpoch, l.isRemovalShared.Load())
+		return l.compacted.storeRemoved(s.RemovedBelow, wire.NoLeaderEpoch)
 	})
-	if w.keepExpired && !l.compacted.isShared.Load() {
-		return 0, err
-	}
 	return below, err
 }
 

@@ -102,6 +102,7 @@ func (c *compactedLog) clean() error {
 	keys := clean.NewOffsetMap([]int{100, 1 << 20}[c.random.IntN(2)], clean.Seed{1, 2})
 	c.cleaningLimit = c.keeper.kept.RecoveryPoint
 	_, err := c.log.Clean(Cleaning{Limit: c.cleaningLimit, Keys: keys})
+	c.log.AllowRemovalBelow(c.log.CleanedTo()) // as the leader of a partition with one replica does
 	return err
 }
 

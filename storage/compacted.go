@@ -17,9 +17,8 @@ const (
 	// cleanedFile has the offset below which the log was cleaned. Without the file, the next
 	// cleaning reads the whole log.
 	cleanedFile = format.CleanedFile
-	// removedFile has the whole state with a checksum, and counts instead of cleanedFile. Only a log
-	// with Options.SharedRemoval writes it. Without the file, tombstones and markers may be gone
-	// below the cleaned offset.
+	// removedFile has the whole state with a checksum, and counts instead of cleanedFile. Without the
+	// file, tombstones and markers may be gone below the cleaned offset.
 	removedFile = "removed-offset"
 )
 
@@ -119,9 +118,9 @@ func (c *compactionState) write(s logcopy.Compaction, isShared bool) error {
 	return nil
 }
 
-// storeRemoved stores RemovedBelow and CleanedEpoch. isShared is that of write.
-func (c *compactionState) storeRemoved(below wire.Offset, epoch wire.LeaderEpoch, isShared bool) error {
-	return c.write(logcopy.Compaction{CleanedTo: c.get().CleanedTo, CleanedEpoch: epoch, RemovedBelow: below}, isShared)
+// storeRemoved stores RemovedBelow and CleanedEpoch.
+func (c *compactionState) storeRemoved(below wire.Offset, epoch wire.LeaderEpoch) error {
+	return c.write(logcopy.Compaction{CleanedTo: c.get().CleanedTo, CleanedEpoch: epoch, RemovedBelow: below}, true)
 }
 
 // storeCleaned stores CleanedTo.
@@ -171,10 +170,9 @@ func (l *Log) CleanedTo() wire.Offset { return wire.Offset(l.compacted.cleanedTo
 func (l *Log) Compacted() logcopy.Compaction { return l.compacted.get() }
 
 // AllowRemovalBelow allows [Log.Clean] to remove expired tombstones and markers below an offset, if
-// the log is compacted and has Options.SharedRemoval. A lower offset than before changes nothing. It
-// does not block.
+// the log is compacted. A lower offset than before changes nothing. It does not block.
 func (l *Log) AllowRemovalBelow(o wire.Offset) {
-	if l.isRemovalShared.Load() {
+	if l.hasCompaction.Load() {
 		l.compacted.raiseRemovedBelow(o)
 	}
 }

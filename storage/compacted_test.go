@@ -11,17 +11,20 @@ import (
 // the files that store it may make the records of that transaction visible after its abort.
 func TestADamagedCleanedOffsetCommitsNoTransaction(t *testing.T) {
 	for _, c := range []struct {
-		isShared bool
+		isShared bool // false: the log was cleaned by kraftgo 0.2, which wrote no removedFile
 		file     string
 	}{{false, cleanedFile}, {true, cleanedFile}, {true, removedFile}} {
 		for bit, bits := 0, 1; bit < bits; bit++ {
-			p, r, _, _ := scriptedPartition(t, c.isShared)
+			p, r, _, _ := scriptedPartition(t)
 			for i := range 12 {
 				p.put(r, 0, false, fmt.Sprint("key", i), 1)
 			}
 			p.cleanAll(r)
 			p.put(r, 0, true, "aborted", 1)
 			p.must(r.Sync())
+			if !c.isShared {
+				p.must(r.fs.Remove(r.Dir() + "/" + removedFile))
+			}
 			name := r.Dir() + "/" + c.file
 			text, err := vfs.ReadFile(r.fs, name, 100)
 			p.must(err)
@@ -39,7 +42,7 @@ func TestADamagedCleanedOffsetCommitsNoTransaction(t *testing.T) {
 
 // No cleaner would bring such a log up to the offset, and no repair could be made from it.
 func TestALogThatIsNotCompactedAnyMoreKeepsItsRemovalOffset(t *testing.T) {
-	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{SharedRemoval: true})
+	l, _ := testLog(t, testFS(t), &testCheckpointStore{}, Options{})
 	if l.AllowRemovalBelow(7); l.Compacted().RemovedBelow != 0 {
 		t.Errorf("the log has %+v, want that nothing may be removed", l.Compacted())
 	}

@@ -75,7 +75,7 @@ func newTestPartition(t *testing.T, seed uint64, counts map[string]int) *testPar
 	p := &testPartition{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 38)), now: time.UnixMilli(1_000_000), epochs: []wire.EpochStart{{}}, counts: counts}
 	for i := range p.replicas {
 		r := &testReplica{name: fmt.Sprint("replica ", i), fs: testFS(t), keeper: &testCheckpointStore{}, options: Options{
-			SegmentBytes: int32(1024 + 300*i), IndexInterval: 200, SharedRemoval: true, Compaction: &Compaction{MaxLag: time.Hour},
+			SegmentBytes: int32(1024 + 300*i), IndexInterval: 200, Compaction: &Compaction{MaxLag: time.Hour},
 		}}
 		p.replicas[i] = r
 		p.open(r)

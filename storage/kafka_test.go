@@ -162,6 +162,9 @@ func TestRebuiltIndexesAreKafkasByteForByte(t *testing.T) {
 			t.Error(err)
 			continue
 		}
+		if n.Name() == format.EpochsFile {
+			want = format.AddChecksum(want) // blanks, which Kafka skips
+		}
 		if filepath.Ext(n.Name()) == format.SnapshotSuffix {
 			compareSnapshots(t, got, want)
 		} else if !bytes.Equal(got, want) {

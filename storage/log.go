@@ -51,17 +51,17 @@ type Log struct {
 
 	// segments ascend by base offset. The last one is the active segment. A log without a file has
 	// no segments. The slice is replaced, never changed.
-	segments        atomic.Pointer[[]*logSegment]
-	compacted       compactionState
-	isRemovalShared atomic.Bool // Options.SharedRemoval of a compacted log, for goroutines that do not hold mu
-	epochs          epochCache
-	epochEnds       logcopy.EpochEnds // the method EpochEndOffset, made once since a method value allocates
-	transactions    transactionTable
-	fault           atomic.Pointer[faultBox]
-	pin             atomic.Pointer[Pin]
-	tier            observedPointer[Tier] // is stored before start rises to its end
-	remote          atomic.Pointer[Remote]
-	liveProducers   atomic.Pointer[logcopy.LiveProducers] // is stored with mu held, and says nothing from end on
+	segments      atomic.Pointer[[]*logSegment]
+	compacted     compactionState
+	hasCompaction atomic.Bool // Options.Compaction is set, for goroutines that do not hold mu
+	epochs        epochCache
+	epochEnds     logcopy.EpochEnds // the method EpochEndOffset, made once since a method value allocates
+	transactions  transactionTable
+	fault         atomic.Pointer[faultBox]
+	pin           atomic.Pointer[Pin]
+	tier          observedPointer[Tier] // is stored before start rises to its end
+	remote        atomic.Pointer[Remote]
+	liveProducers atomic.Pointer[logcopy.LiveProducers] // is stored with mu held, and says nothing from end on
 
 	changes changeSignal
 
@@ -139,7 +139,7 @@ func (l *Log) SetOptions(o Options) error {
 	isEmpty := l.Size() == 0 && len(l.mu.producers.states) == 0
 	mustSync := previous.Replicated && !o.Replicated && l.syncer.dirty
 	l.mu.options = o
-	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
+	l.hasCompaction.Store(o.Compaction != nil)
 	var err error
 	if l.checkOpenLocked() == nil {
 		err = l.Tiers().markLocked()
@@ -456,9 +456,6 @@ func (l *Log) removeNames(names ...string) error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.AddsChecksums == nil {
-		c.AddsChecksums = func() bool { return false }
-	}
 	if c.FS == nil {
 		c.FS = vfs.OS
 	}

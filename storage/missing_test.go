@@ -16,7 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
 
-var refillOptions = Options{SegmentBytes: 1024, KeepOld: true, SharedRemoval: true}
+var refillOptions = Options{SegmentBytes: 1024, KeepOld: true}
 
 // transactionalLog returns a log with several leader epochs, whose transactions span segments.
 func transactionalLog(t *testing.T, fs vfs.FS, k *testCheckpointStore, seed uint64) *Log {

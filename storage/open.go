@@ -42,11 +42,11 @@ func Open(c Config, o Options) (*Log, OpenReport, error) {
 	l.wal = walWriter{log: l, minWriteback: minWritebackOf(c.Dir), walEnd: noOffset, durableByDeletion: noOffset}
 	l.snapshots = snapshotFiles{fs: c.FS, dir: c.Dir, checkpoint: noOffset}
 	l.suspect = suspectMark{log: l, damagedAt: noOffset}
-	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, AddsChecksums: c.AddsChecksums, FindAborted: func(s *segment.Segment) ([]format.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
+	l.segmentDir = &segment.Dir{Path: c.Dir, FS: c.FS, Files: c.Files, FindAborted: func(s *segment.Segment) ([]format.AbortedEntry, error) { return l.abortedIn(s, l.CleanedTo()) }}
 	l.compacted.fs, l.compacted.dir, l.epochEnds = c.FS, c.Dir, l.EpochEndOffset
 	l.observe()
 	l.missingFrom.Store(int64(noOffset))
-	l.isRemovalShared.Store(o.SharedRemoval && o.Compaction != nil)
+	l.hasCompaction.Store(o.Compaction != nil)
 	l.mu.options = o
 	l.mu.tierMark = c.Kept.Tier
 	l.mu.Lock()
@@ -379,7 +379,7 @@ func (p *opener) loadEpochs(limit wire.Offset) (lost bool, err error) {
 	if b == nil || l.epochs.decode(b) != nil {
 		return true, nil
 	}
-	if l.config.AddsChecksums() && !format.HasCheckpointSum(b) {
+	if !format.HasCheckpointSum(b) {
 		l.epochs.markChanged() // an idle log might never write the file again
 	}
 	p.storedEpochs = l.epochs.appendFrom(nil, 0)

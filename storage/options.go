@@ -65,12 +65,6 @@ type Options struct {
 	// VerifyTransactions means that the first batch of a transaction is refused unless the
 	// transaction was verified with its coordinator ([Log.StartVerification]).
 	VerifyTransactions bool
-	// SharedRemoval means that the replicas of the partition decide together when tombstones and
-	// markers are removed: [Log.Clean] removes them only below [Log.AllowRemovalBelow]. The log then
-	// stores that offset in a file which kraftgo 0.2 does not keep up to date.
-	SharedRemoval bool
-	// MarksTier means that a tier gets a [TierMark], which kraftgo 0.4 does not keep up to date.
-	MarksTier bool
 }
 
 func (o Options) withDefaults() Options {
@@ -179,9 +173,6 @@ type Config struct {
 	CheckRoom func() error
 	// KeepTierMark stores Kept.Tier. Only the removal of a mark must be durable when it returns.
 	KeepTierMark func(TierMark) error
-	// AddsChecksums reports whether the files in Kafka's formats get checksums when they are written.
-	// Releases up to 0.6 do not keep these current. It must be quick. nil: never.
-	AddsChecksums func() bool
 }
 
 // Kept is what the log directory remembers of a log. It is stored outside the log's own files.

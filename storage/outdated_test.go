@@ -131,6 +131,7 @@ func TestSkippedBatchesChangeNoResult(t *testing.T) {
 			}
 			c.checkpoint()
 			mapBytes := []int{200, 1 << 20, 1 << 20}[c.random.IntN(3)]
+			c.log.AllowRemovalBelow(c.log.CleanedTo())
 			want, report := c.cleanEveryBatch(clean.NewOffsetMap(mapBytes, clean.Seed{}))
 			done, err := c.log.Clean(Cleaning{Limit: c.log.End(), Keys: clean.NewOffsetMap(mapBytes, clean.Seed{})})
 			if err != nil {

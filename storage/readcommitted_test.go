@@ -49,6 +49,7 @@ func TestReadCommittedDuringACleaning(t *testing.T) {
 			err := l.Roll()
 			_, checkpointErr := l.Checkpoint()
 			_, cleanErr := l.Clean(Cleaning{Limit: l.End(), Keys: clean.NewOffsetMap(4096, clean.Seed{})})
+			l.AllowRemovalBelow(l.CleanedTo())
 			if err := errors.Join(err, checkpointErr, cleanErr); err != nil {
 				t.Error(err)
 			}

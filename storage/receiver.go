@@ -84,7 +84,7 @@ func (r Receiver) store(d logcopy.Decision) error {
 	if err := l.makeDirLocked(); err != nil {
 		return err
 	}
-	return l.compacted.store(d.Compaction, l.mu.options.SharedRemoval)
+	return l.compacted.store(d.Compaction, true)
 }
 
 // makeDirLocked creates the directory of the log, for a file that comes before the first segment.

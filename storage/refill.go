@@ -53,7 +53,7 @@ func (w *refiller) findRange(limit wire.Offset) (found bool, _ error) {
 	_, _, isAtStart := l.Missing()
 	segments := l.currentSegments()
 	l.mu.Unlock()
-	w.isDescribed, w.isCompacted = true, true // any gap of the source is better than no records
+	w.isCompacted = true // any gap of the source is better than no records
 	switch i := findSegment(segments, from); {
 	case isAtStart:
 		w.offsetRange = offsetRange{from, segments[0].Base}
@@ -148,7 +148,7 @@ func (w *refiller) copyParts(b *Bridge, part Copied, m *logcopy.Repair) (lost []
 			next = start
 			continue
 		}
-		if m.Add(part.compaction()) != logcopy.Fits {
+		if m.Add(part.Source.Compaction) != logcopy.Fits {
 			return nil, fmt.Errorf("%w: it is not compacted far enough", ErrUnfit)
 		}
 		if _, err := w.checkPart(&part, next, whole); err != nil {

@@ -44,21 +44,12 @@ type Copied struct {
 	// CleanedTo is the offset below which the other log was compacted before these batches were
 	// read.
 	CleanedTo wire.Offset
-	// Source describes the other log. nil: it may have removed tombstones and markers below
-	// CleanedTo, and has not left out aborted transactions. If Source.Start is past the start of the
-	// range, the other log has deleted these records, and there are no batches.
+	// Source describes the other log, if Wanted.Described is set. If Source.Start is past the start
+	// of the range, the other log has deleted these records, and there are no batches.
 	Source *logcopy.Description
 	// HasSameHistory is set by the receiver if it knows that the other log does not diverge from this one. The leader
 	// epochs of the batches then count: this log may have lost its own with the files.
 	HasSameHistory bool
-}
-
-// compaction returns what the other log may have removed.
-func (c *Copied) compaction() logcopy.Compaction {
-	if c.Source != nil {
-		return c.Source.Compaction
-	}
-	return logcopy.Compaction{CleanedTo: c.CleanedTo, RemovedBelow: c.CleanedTo}
 }
 
 // Repair is an argument of [Log.Repair]. It says which segments may be replaced, and where their
@@ -114,10 +105,8 @@ type repairer struct {
 	read func(Wanted) (Copied, error) // Repair.Copy
 	cuts uint64                       // value of Log.mu.truncations when the repair began
 	// isCompacted means that the log is compacted, or was, so that gaps between batches are right.
-	isCompacted bool
-	// abortedBelow and isDescribed are the fields of Wanted with these names.
-	abortedBelow wire.Offset
-	isDescribed  bool
+	isCompacted  bool
+	abortedBelow wire.Offset // see Wanted.AbortedBelow
 }
 
 // findSegment returns the segment that starts at the offset `base`, and notes the state of the log.
@@ -148,19 +137,17 @@ func (w *repairer) findSegment(base, limit wire.Offset) (*logSegment, error) {
 // noteStateLocked notes the state of the log. The parameter limit is Repair.Limit.
 func (w *repairer) noteStateLocked(limit wire.Offset) {
 	l := w.log
-	w.cuts, w.isDescribed = l.mu.truncations, l.mu.options.SharedRemoval
+	w.cuts = l.mu.truncations
 	w.isCompacted = l.mu.options.Compaction != nil || l.CleanedTo() > 0
-	if w.isDescribed {
-		if w.abortedBelow = l.CleanedTo(); l.mu.options.Compaction != nil {
-			// A cleaning that was interrupted has gone past CleanedTo, but not past an open transaction.
-			w.abortedBelow = max(w.abortedBelow, l.LastStableOffset(limit))
-		}
+	if w.abortedBelow = l.CleanedTo(); l.mu.options.Compaction != nil {
+		// A cleaning that was interrupted has gone past CleanedTo, but not past an open transaction.
+		w.abortedBelow = max(w.abortedBelow, l.LastStableOffset(limit))
 	}
 }
 
 // wantedOf returns the request for a range.
 func (w *repairer) wantedOf(from, upTo wire.Offset, m *logcopy.Repair) Wanted {
-	return Wanted{From: from, UpTo: upTo, CleanedTo: m.Needed(), AbortedBelow: w.abortedBelow, Described: w.isDescribed}
+	return Wanted{From: from, UpTo: upTo, CleanedTo: m.Needed(), AbortedBelow: w.abortedBelow, Described: true}
 }
 
 // errSourceIsAhead ends the copying of a segment: see [logcopy.SourceIsAhead].
@@ -242,7 +229,7 @@ func (w *repairer) storeBeforeReplacing(after logcopy.Compaction) error {
 	if max(after.CleanedTo, after.RemovedBelow, now.CleanedTo) == 0 {
 		return nil
 	}
-	if err := l.compacted.storeRemoved(max(now.RemovedBelow, after.RemovedBelow), now.CleanedEpoch, w.isDescribed); err != nil {
+	if err := l.compacted.storeRemoved(max(now.RemovedBelow, after.RemovedBelow), now.CleanedEpoch); err != nil {
 		return err
 	}
 	return l.compacted.storeCleaned(min(now.CleanedTo, after.CleanedTo))
@@ -257,7 +244,7 @@ func (w *repairer) copyBatches(out *segment.Replacement, old *logSegment, m *log
 		if err != nil {
 			return err
 		}
-		if s := part.Source; s != nil && s.Start > next {
+		if s := part.Source; s.Start > next {
 			if next = min(s.Start, old.End()); written > old.Base {
 				return fmt.Errorf("%w: it has just deleted the records below offset %d", ErrUnfit, s.Start)
 			}
@@ -266,10 +253,7 @@ func (w *repairer) copyBatches(out *segment.Replacement, old *logSegment, m *log
 			}
 			continue
 		}
-		if part.Source == nil && m.MayLackMarkers(part.CleanedTo) {
-			return errSourceIsAhead
-		}
-		switch source := part.compaction(); m.Add(source) {
+		switch source := part.Source.Compaction; m.Add(source) {
 		case logcopy.SourceIsAhead:
 			return errSourceIsAhead
 		case logcopy.SourceIsBehind:
@@ -335,7 +319,7 @@ func (w *repairer) checkPart(part *Copied, from wire.Offset, old *logSegment) (e
 		case own == wire.NoLeaderEpoch, own == h.LeaderEpoch() && own == l.EpochAt(end-1):
 		// The other replica has checked the epoch. If both logs have the same epoch at the end of the
 		// segment, they have the same history, and this log has only assumed where an epoch starts.
-		case h.LeaderEpoch() >= 0 && (part.HasSameHistory || mayHaveGaps && part.Source != nil && part.Source.EpochAt(old.End()-1) == l.EpochAt(old.End()-1)):
+		case h.LeaderEpoch() >= 0 && (part.HasSameHistory || mayHaveGaps && part.Source.EpochAt(old.End()-1) == l.EpochAt(old.End()-1)):
 			l.epochs.correct(h.LeaderEpoch(), base, end)
 		default:
 			return 0, fmt.Errorf("the batch at offset %d has leader epoch %d, but this log has epoch %d for that offset", base, h.LeaderEpoch(), own)

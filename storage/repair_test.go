@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/storage/clean"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -19,7 +20,8 @@ import (
 func copyFuncFor(t testing.TB, other *Log) func(Wanted) (Copied, error) {
 	return func(q Wanted) (Copied, error) {
 		t.Helper()
-		s, code, err := other.Read(q.From, 300, other.End(), true)
+		source := new(logcopy.Description)
+		s, code, err := Source{other}.Read(q.From, 300, other.End(), true, source)
 		if err != nil || code != 0 {
 			return Copied{}, errors.Join(err, code)
 		}
@@ -28,7 +30,7 @@ func copyFuncFor(t testing.TB, other *Log) func(Wanted) (Copied, error) {
 		if _, err := s.ReadInto(b); err != nil {
 			return Copied{}, err
 		}
-		c := Copied{Next: q.UpTo, CleanedTo: other.CleanedTo()}
+		c := Copied{Next: q.UpTo, CleanedTo: other.CleanedTo(), Source: source}
 		for rest := b; len(rest) > 0 && batch.Header(rest).BaseOffset() < q.UpTo; {
 			h := batch.Header(rest)
 			c.Next, rest = h.NextOffset(), rest[h.Size():]
@@ -270,6 +272,7 @@ func TestRepairFromAReplicaThatHasRemovedTombstones(t *testing.T) {
 			if _, err := other.log.Clean(Cleaning{Limit: other.log.End(), Keys: clean.NewOffsetMap(1<<20, clean.Seed{})}); err != nil {
 				t.Fatal(err)
 			}
+			other.log.AllowRemovalBelow(other.log.CleanedTo())
 			other.now = other.now.Add(compactedOptions.Compaction.DeleteRetention)
 		}
 		sealed := l.currentSegments()[:len(l.currentSegments())-1]

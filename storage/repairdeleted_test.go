@@ -12,7 +12,7 @@ func TestRepairDeletesWhatTheOtherReplicaHasDeleted(t *testing.T) {
 	for name, c := range map[string]struct {
 		isWhole, keepsOld bool
 	}{"a part of the segment": {}, "the whole segment": {isWhole: true}, "a log without retention": {keepsOld: true}} {
-		o := Options{SegmentBytes: 1024, SharedRemoval: true, KeepOld: c.keepsOld}
+		o := Options{SegmentBytes: 1024, KeepOld: c.keepsOld}
 		other, _ := testLog(t, testFS(t), &testCheckpointStore{}, o)
 		fillSegments(t, other, 4)
 		l, fs, _ := followerOf(t, other, o)

@@ -12,7 +12,7 @@ import (
 // After an unclean election, a replica may repair a segment before it has truncated its log. The
 // leader epochs of the other history must not get into it, or it would never be truncated.
 func TestRepairTakesNoRecordsOfAnotherHistory(t *testing.T) {
-	p, old, leader, _ := scriptedPartition(t, true)
+	p, old, leader, _ := scriptedPartition(t)
 	for i := range 12 {
 		p.put(old, 0, false, fmt.Sprint("key", i), 1)
 		p.put(leader, wire.LeaderEpoch(min(i/2, 1)), false, fmt.Sprint("key", i), 1)
@@ -28,7 +28,7 @@ func TestRepairTakesNoRecordsOfAnotherHistory(t *testing.T) {
 
 // kraftgo 0.2 started an epoch of a copy at its first batch. Another replica may have earlier ones.
 func TestRepairCorrectsALateStartOfAnEpoch(t *testing.T) {
-	p, a, b, _ := scriptedPartition(t, true)
+	p, a, b, _ := scriptedPartition(t)
 	for _, r := range []*testReplica{a, b} {
 		for i, key := range []string{"x", "y", "y", "y"} {
 			p.put(r, wire.LeaderEpoch(i/2), false, key, 1)
@@ -45,7 +45,7 @@ func TestRepairCorrectsALateStartOfAnEpoch(t *testing.T) {
 // The log has removed an aborted record with its entry in the index. A replica that lags does not
 // know of the abort yet, and would send the record.
 func TestRepairTakesNoRecordsOfATransactionThatTheSourceHasNotEnded(t *testing.T) {
-	p, a, lagging, _ := scriptedPartition(t, true)
+	p, a, lagging, _ := scriptedPartition(t)
 	for _, r := range []*testReplica{a, lagging} {
 		p.put(r, 0, true, "aborted", 1)
 		p.put(r, 0, false, "first", 700)
@@ -60,31 +60,5 @@ func TestRepairTakesNoRecordsOfATransactionThatTheSourceHasNotEnded(t *testing.T
 	err := p.repairAt(a, lagging, 0)
 	if _, isVisible := readCommittedValues(t, a.Log, 1000)["aborted"]; err == nil || isVisible {
 		t.Errorf("Repair returned %v, and the aborted record is visible: %v; want an error, and false", err, isVisible)
-	}
-}
-
-// The other replica has removed a committed batch, which a later record has replaced, and then its
-// marker. Without descriptions, a follower of the repaired log would wait for that marker for ever.
-func TestRepairWithoutDescriptionsLeavesNoBatchWithoutItsMarker(t *testing.T) {
-	p, a, b, follower := scriptedPartition(t, false)
-	for _, r := range []*testReplica{a, b} {
-		p.put(r, 0, true, "key", 1)
-		p.put(r, 0, false, "first", 700)
-		p.must(r.Roll())
-		p.mark(r, "commit")
-		p.put(r, 0, false, "second", 700)
-		p.cleanAll(r)
-		p.put(r, 0, true, "key", 2)
-		p.mark(r, "commit")
-	}
-	for range 4 {
-		p.put(a, 0, false, "last", 1)
-		p.put(b, 0, false, "last", 1)
-		p.cleanAll(b)
-	}
-	p.must(p.repairAt(a, b, 2))
-	_, _, err := follower.AppendAsFollower(readAll(t, a.Log, 0, 4, 1<<20))
-	if got := follower.LastStableOffset(4); err != nil || got != 4 {
-		t.Errorf("a new follower has the last stable offset %d (%v), want 4", got, err)
 	}
 }

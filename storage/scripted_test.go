@@ -12,13 +12,9 @@ import (
 // These methods let a test write the history of each replica by hand. Transactions are those of
 // producer 0.
 
-// scriptedPartition returns three empty replicas. isShared is Options.SharedRemoval.
-func scriptedPartition(t *testing.T, isShared bool) (p *testPartition, a, b, c *testReplica) {
+// scriptedPartition returns three empty replicas.
+func scriptedPartition(t *testing.T) (p *testPartition, a, b, c *testReplica) {
 	p = newTestPartition(t, 1, map[string]int{})
-	for _, r := range p.replicas {
-		r.options.SharedRemoval = isShared
-		p.must(r.SetOptions(r.options))
-	}
 	return p, p.replicas[0], p.replicas[1], p.replicas[2]
 }
 

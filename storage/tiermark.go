@@ -39,7 +39,7 @@ func (v Tiers) setLocked(t *Tier) error {
 func (v Tiers) markLocked() error {
 	l := v.log
 	t := l.tier.Load()
-	if t == nil || !l.mu.options.MarksTier && !l.mu.tierMark.IsSet {
+	if t == nil {
 		return nil
 	}
 	return v.keepMarkLocked(TierMark{IsSet: true, Start: t.Start})

@@ -142,7 +142,7 @@ func (v Tiers) writeSeedLocked(seed *Seed) (err error) {
 		err = l.snapshots.write(snapshot{seed.End, seed.Producers})
 	}
 	if err == nil && max(seed.Compaction.CleanedTo, seed.Compaction.RemovedBelow, l.Compacted().RemovedBelow) > 0 {
-		err = l.compacted.store(seed.Compaction, l.mu.options.SharedRemoval)
+		err = l.compacted.store(seed.Compaction, true)
 	}
 	if err == nil {
 		err = v.writeTier(&seed.Tier, slices.Clone(seed.Epochs))

@@ -50,19 +50,17 @@ func (b calledBroker) ReplicaStates(epoch wire.BrokerEpoch, list []wire.TopicIDP
 	}
 	states := placement.ReplicaStates(b.handlers.Disk, list)
 	// The nodes of the simulation of the metadata open no partitions.
-	if b.handlers.Partitions != nil && b.handlers.Controller.Image().Level() >= metadata.LevelOfLossEpochs {
+	if b.handlers.Partitions != nil {
 		placement.AddCommitted(states, b.handlers.Partitions, list)
 	}
-	if image := b.handlers.Controller.Image(); image.Level() >= metadata.LevelOfComparedStarts {
-		placement.AddTrims(states, b.handlers.Disk, image, list)
-	}
+	placement.AddTrims(states, b.handlers.Disk, b.handlers.Controller.Image(), list)
 	return states, nil
 }
 
 // Load implements [calls.Broker].
 func (b calledBroker) Load() control.LoadReport {
 	report := placement.Load(b.handlers.Disk, b.handlers.Controller.Image(), b.handlers.ID)
-	if b.handlers.Partitions != nil && b.handlers.Controller.Image().Level() >= metadata.LevelOfKeptTiers {
+	if b.handlers.Partitions != nil {
 		report.Yielding = b.handlers.Partitions.YieldingBytes()
 	}
 	return report

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/kraftgo/kraftgo/cluster/security/quota"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/wire"
@@ -67,10 +66,6 @@ func (l *changeLog) logChanges(m *metadata.Image, records []metadata.Record) {
 			if isController && r.Resource.Type > metadata.ResourceBalance { // not the notes of the balancer and of mirrors
 				l.logSetting(r)
 			}
-		case *metadata.Feature:
-			if isController && r.Name == metadata.VersionFeature && !quota.InForce(before) {
-				l.logQuotas(m)
-			}
 		}
 	}
 	if more := topics - maxLoggedTopics; isController && more > 0 {
@@ -95,22 +90,6 @@ func (l *changeLog) logBroker(isController bool, last, m *metadata.Image, r *met
 		l.log.Info("broker has joined", "broker", r.Broker, "address", newInfo.Internal)
 	}
 	l.joined[r.Broker] = true
-}
-
-// logQuotas is called when the metadata level was raised. If quotas are enforced from this level
-// on, it logs them. They may have been stored for long without an effect.
-func (l *changeLog) logQuotas(m *metadata.Image) {
-	if !quota.InForce(m) {
-		return
-	}
-	limited := map[string]int{} // how many entities have the quota, by its key
-	m.Quotas(func(q *metadata.Quotas) bool {
-		for _, v := range q.Values {
-			limited[v.Key]++
-		}
-		return true
-	})
-	l.log.Info("quotas are enforced from now on; 'kraftgo quota list' shows them", "quotas", limited)
 }
 
 // logSetting logs a setting that was changed or removed. The values of sensitive settings are

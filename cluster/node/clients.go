@@ -49,10 +49,7 @@ const maxFollowerConnections = 10_000
 // serve opens the listeners for clients and followers, and returns when the controller has unfenced
 // the broker.
 func (n *Node) serve() error {
-	port, err := openSharedPort(n)
-	if err != nil {
-		return err
-	}
+	port := openSharedPort(n)
 	if err := n.registry.bindDefault(n); err != nil {
 		return err
 	}
@@ -71,7 +68,7 @@ func (n *Node) serve() error {
 	publish(n, problems.Notes, n.clients.handlers.ReportNotes)
 	n.metrics.AddQuotaMetrics(n.clients.handlers.QuotaUsage)
 	n.metrics.AddRackMetrics(n.clients.handlers.RackTraffic.Replication.Load, n.clients.handlers.RackTraffic.Consumers.Load)
-	authorizer, err := api.NewAuthorizer(n.clients.handlers.Settings, n.metadata.Image(), n.log, audit)
+	authorizer, err := api.NewAuthorizer(n.clients.handlers.Settings, n.metadata.Image(), audit)
 	if err != nil {
 		return n.last.WithLastFlags(err)
 	}

@@ -4,10 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/broker/clock"
 	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/measure"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
@@ -17,20 +15,11 @@ type timekeeper struct{ n *Node }
 // heartbeat sends a heartbeat with a reading of this node's clock, and adopts the time in the response.
 func (k timekeeper) heartbeat(ctx context.Context, r lifecycle.HeartbeatRequest) (lifecycle.HeartbeatResponse, error) {
 	n := k.n
-	image := n.metadata.Image()
-	if image.Level() >= metadata.LevelOfAgreedTime {
-		r.Clock = new(n.clock.Read())
-	}
+	r.Clock = new(n.clock.Read())
 	sentAt := time.Now()
 	response, err := n.connections.client.Heartbeat(ctx, r)
-	switch {
-	case err != nil:
-	case response.Time != nil:
+	if err == nil && response.Time != nil {
 		n.clock.Adopt(*response.Time, time.Since(sentAt), n.settings.atStart.Membership.SessionTimeout)
-	case r.Clock == nil && int64(image.Index()) >= int64(r.Epoch):
-		// Older programs report no clocks, and retention must go on beside them. The level counts only
-		// in metadata that has this broker's registration: that of an old disk may have a lower one.
-		n.clock.Adopt(clock.Verdict{Basis: clock.Alone}, 0, 0)
 	}
 	return response, err
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -108,17 +109,13 @@ func wantsConsole(s control.Settings, m *metadata.Image) bool {
 		return s.StaticText(control.ConsoleSetting) == "true"
 	}
 	founded, _ := control.Founded(m, control.ConsoleSetting)
-	return m.Level() >= metadata.LevelOfConsole && founded != "false"
+	return founded != "false"
 }
 
 // checkConsole returns why the console serves no pages now, or nil.
 func checkConsole(s control.Settings, m *metadata.Image) error {
-	const instead = "Until then, 'kraftgo console' serves it on your machine"
-	switch level := m.Level(); {
-	case level < metadata.LevelOfConsole:
-		return fmt.Errorf("%w, and start this node with console.enable=true. %s", &metadata.LevelTooLowError{Needs: metadata.LevelOfConsole, Finalized: level}, instead)
-	case !wantsConsole(s, m):
-		return fmt.Errorf("this cluster is older than the console, and gets it on request: start this node with console.enable=true. %s", instead)
+	if !wantsConsole(s, m) {
+		return errors.New("this cluster is older than the console, and gets it on request: start this node with console.enable=true. Until then, 'kraftgo console' serves it on your machine")
 	}
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -29,11 +28,7 @@ func (n *Node) serveConsolePeers(c *console.Console) {
 
 // dialPeer is [console.Peers.Dial].
 func (d consoleDialer) dialPeer(ctx context.Context, node int32) (net.Conn, error) {
-	image := d.image()
-	if level := image.Level(); level < metadata.LevelOfConsoleRelay {
-		return nil, &metadata.LevelTooLowError{Needs: metadata.LevelOfConsoleRelay, Finalized: level}
-	}
-	b := image.Broker(wire.BrokerID(node))
+	b := d.image().Broker(wire.BrokerID(node))
 	if b == nil || b.Fenced {
 		return nil, fmt.Errorf("broker %d is unknown or fenced", node)
 	}

@@ -20,8 +20,7 @@ import (
 //
 // It makes the controller commit a record, and waits for this record. An index from the controller
 // would not do: a controller that was replaced, and has not noticed it yet, returns an old one. The
-// record reserves a block of producer ids that stays unused, because controllers of every level
-// know that call.
+// record reserves a block of producer ids that stays unused.
 func (n *Node) catchUpMetadata(ctx context.Context) error {
 	first, err := n.connections.client.AllocateProducerIDs(ctx, n.dir.Broker)
 	for err == nil {

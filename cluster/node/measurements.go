@@ -57,9 +57,6 @@ func (m *nodeMeasurer) report() string {
 func (m *nodeMeasurer) measurePeers() []measure.Peer {
 	out := []measure.Peer{}
 	image, self := m.node.metadata.Image(), m.node.dir.Broker
-	if image.Level() < metadata.LevelOfMeasurements {
-		return out
-	}
 	brokers := image.Unfenced()
 	next := slices.IndexFunc(brokers, func(b *metadata.BrokerInfo) bool { return b.Broker > self })
 	if next > 0 {

@@ -18,7 +18,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/node/disks"
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/report/problems"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -88,7 +87,7 @@ func (n *Node) openStorage() error {
 		BeforeClean: func(topic string, id wire.TopicIDPartition) (wire.Offset, error) {
 			return n.partitions.beforeClean(id, &n.coordinators, topic)
 		},
-		OnSync: n.metrics.ObserveSync, Fail: n.run.fail, FailStart: n.run.failStart, OnHang: n.onDiskHang, OnFull: n.onDiskFull, Tune: n.testHooks.TuneDisk,
+		OnSync: n.metrics.ObserveSync, Fail: n.run.fail, FailStart: n.run.failStart, OnHang: n.onDiskHang, Tune: n.testHooks.TuneDisk,
 		AgreedTime: n.clock.Now, OnDeletion: n.partitions.deletions.Add, Duties: n.duties, Meter: n.meter, Rooms: n.partitions.rooms,
 	})
 	s, report, err := n.partitions.directories.Open(dir)
@@ -173,9 +172,8 @@ func (n *Node) openPartitions() error {
 		return err
 	}
 	n.partitions.placementBegun.Store(true)
-	mayHold := func() bool { return n.metadata.Image().Level() >= metadata.LevelOfReserves }
 	for _, d := range n.partitions.storage.Directories() {
-		n.run.background.Go(func() { n.partitions.rooms.Tend(n.run.ctx, d.Path, mayHold, n.log, n.duties) })
+		n.run.background.Go(func() { n.partitions.rooms.Tend(n.run.ctx, d.Path, n.log, n.duties) })
 	}
 	if len(n.partitions.storage.Directories()) > 1 {
 		n.run.background.Go(func() { p.EvenOutDirectories(n.run.ctx) })
@@ -205,19 +203,14 @@ func (n *Node) partitionOptions() replica.Options {
 func (n *Node) partitionEnv() replica.Env {
 	start := time.Now()
 	return replica.Env{
-		OnBadRecords:  n.reportBadRecords,
-		OnDamaged:     n.run.requestStop,
-		Remote:        n.backups.newTierReader(n),
-		JudgesCuts:    func() bool { return n.metadata.Image().Level() >= metadata.LevelOfLossEpochs },
-		DescribesLogs: func() bool { return n.metadata.Image().Level() >= metadata.LevelOfLogDescriptions },
-		Broker:        n.dir.Broker, LagMax: n.settings.atStart.Replication.LagMax,
+		OnBadRecords: n.reportBadRecords,
+		OnDamaged:    n.run.requestStop,
+		Remote:       n.backups.newTierReader(n),
+		Broker:       n.dir.Broker, LagMax: n.settings.atStart.Replication.LagMax,
 		Now: func() time.Duration { return time.Since(start) },
 		Eligible: func(id wire.BrokerID, epoch wire.BrokerEpoch) bool {
 			b := n.metadata.Image().Broker(id)
 			return b != nil && !b.Fenced && !b.ShuttingDown && (epoch == replication.NoBrokerEpoch || b.Epoch == epoch)
-		},
-		OnFull: func(p *replica.Partition) {
-			n.partitions.directories.NoteFull(filepath.Dir(p.Log().Dir()), time.Since(start))
 		},
 		OnReplicated: func(p *replica.Partition, bytes int) {
 			if c := n.coordinators.coordinatorOf(p.Name.Topic); c != nil {
@@ -254,9 +247,8 @@ func (n *Node) watchPartitions(p *placement.Placement) {
 // fetch. The parameter at is the offset of that fetch. reportBadRecords notifies the leader, which
 // then repairs its log.
 func (n *Node) reportBadRecords(p *replica.Partition, leader wire.BrokerID, at wire.Offset) {
-	m := n.metadata.Image()
-	b := m.Broker(leader)
-	if b == nil || m.Level() < metadata.LevelOfRepairs {
+	b := n.metadata.Image().Broker(leader)
+	if b == nil {
 		return
 	}
 	go func() { // ends after the timeout of the call at the latest

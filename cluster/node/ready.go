@@ -123,8 +123,7 @@ func (r *readiness) checkSynced() error {
 			return err
 		}
 	}
-	isFullUnnoted := c.image.Level() < metadata.LevelOfVitals && r.partitions.rooms.Fullness() != control.Roomy
-	if count := countBehind(c.image, r.self, 0); count > 0 && !isFullUnnoted {
+	if count := countBehind(c.image, r.self, 0); count > 0 {
 		return fmt.Errorf("%s on broker %d %s not caught up since its start", plural.Count(count, "replica"), r.self, plural.Pick(count, "has", "have"))
 	}
 	return r.checkOwnVote(ctx, c, self)

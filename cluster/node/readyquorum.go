@@ -84,15 +84,12 @@ func (r *readiness) checkVoter(ctx context.Context, c controllerReport, b *metad
 		return nil
 	}
 	report, err := r.cluster.QuorumOf(ctx, b)
-	if b.Broker == r.self {
-		report.LogEnd = r.quorum.LastIndex() // at any level
-	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("broker %d cannot call a voter: %w", r.self, err)
 	case report.Leader != c.Leader:
 		return fmt.Errorf("broker %d is a voter, and the controller's calls do not arrive at its address %s", b.Broker, b.Internal)
-	case report.LogEnd != 0 && report.LogEnd < c.Index:
+	case report.LogEnd < c.Index:
 		return fmt.Errorf("broker %d is a voter, and its raft log is still behind: it ends at index %d, and the metadata at index %d", b.Broker, report.LogEnd, c.Index)
 	}
 	return nil

@@ -31,12 +31,8 @@ type sharedPort struct {
 	dials   sync.Map // for each broker id, a chan struct{} with an element for each dial that runs
 }
 
-// openSharedPort returns an error if a listener has a domain, and the cluster cannot pass connections on yet.
-func openSharedPort(n *Node) (*sharedPort, error) {
-	hasDomain := slices.ContainsFunc(n.sockets.Endpoints, func(e sockets.Endpoint) bool { return e.Domain != "" })
-	if level := n.metadata.Image().Level(); hasDomain && level < metadata.LevelOfSharedPort {
-		return nil, fmt.Errorf("%s: %w. Until then, start this node with %[1]s= (empty)", sockets.DomainSetting, &metadata.LevelTooLowError{Needs: metadata.LevelOfSharedPort, Finalized: level})
-	}
+// openSharedPort begins to accept the connections of clients that other brokers pass on.
+func openSharedPort(n *Node) *sharedPort {
 	n.connections.listener.ServeClients(func(name string) rpc.AdmitClient {
 		_, listeners := n.clients.opened()
 		i := slices.IndexFunc(n.sockets.Endpoints, func(e sockets.Endpoint) bool { return e.Domain != "" && strings.EqualFold(e.Name, name) })
@@ -45,7 +41,7 @@ func openSharedPort(n *Node) (*sharedPort, error) {
 		}
 		return listeners[i].AdmitPassed
 	})
-	return &sharedPort{self: n.dir.Broker, image: n.metadata.Image, options: n.connectionOptions()}, nil
+	return &sharedPort{self: n.dir.Broker, image: n.metadata.Image, options: n.connectionOptions()}
 }
 
 // routeOf returns the route of a listener; nil: it has no domain.

@@ -27,7 +27,7 @@ func (n *Node) reportStartSettings(epoch wire.BrokerEpoch) {
 		if m.Level() >= metadata.LevelOfSafeguards {
 			r.Settings.Safeguards = safeguards
 		}
-		if m.Level() >= metadata.LevelOfKeptSettings && len(r.Plan(m)) > 0 {
+		if len(r.Plan(m)) > 0 {
 			if err := n.sendStartSettings(r); err != nil {
 				return err
 			}

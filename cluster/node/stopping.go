@@ -10,7 +10,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/node/disks"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -25,7 +24,7 @@ func CanStartAgain(ended error) (canRestart, diskWasFull bool) {
 	if errors.Is(ended, syscall.EIO) || errors.Is(ended, syscall.EROFS) {
 		return false, false
 	}
-	diskWasFull = errors.Is(ended, disks.ErrFull) || storage.IsFull(ended)
+	diskWasFull = storage.IsFull(ended)
 	return diskWasFull || errors.Is(ended, disks.ErrHangs) || errors.Is(ended, quorum.ErrRestartNeeded) || errors.Is(ended, kv.ErrDamaged) || errors.Is(ended, replica.ErrDamagedLate), diskWasFull
 }
 
@@ -65,10 +64,10 @@ func (n *Node) handOver(ctx context.Context, quorumFirst bool) {
 		n.transferQuorum()
 	}
 	failure := ""
-	if err := n.run.failure.Load(); err != nil && n.metadata.Image().Level() >= metadata.LevelOfVitals {
+	if err := n.run.failure.Load(); err != nil {
 		failure = (*err).Error()
 	}
-	if deadline, _ := bounded.Deadline(); failure == "" && n.metadata.Image().Level() >= metadata.LevelOfRecalls {
+	if deadline, _ := bounded.Deadline(); failure == "" {
 		agent.AllowRecall(time.Until(deadline) / 5 * 2) // the rest is for the leaderships
 	}
 	hasAcksOne := failure == "" && n.hasAcksOneToTransfer()
@@ -85,10 +84,7 @@ func (n *Node) handOver(ctx context.Context, quorumFirst bool) {
 // hasAcksOneToTransfer reports whether a stop without leader transfers could lose acknowledged records.
 func (n *Node) hasAcksOneToTransfer() bool {
 	partitions := n.partitions.opened()
-	if partitions == nil || n.metadata.Image().Level() < metadata.LevelOfLeaderTransfers {
-		return false
-	}
-	return slices.ContainsFunc(partitions.All(), (*replica.Partition).GainsByTransfer)
+	return partitions != nil && slices.ContainsFunc(partitions.All(), (*replica.Partition).GainsByTransfer)
 }
 
 // transferQuorum hands the leadership of the quorum over to another voter, if this node is the
@@ -213,13 +209,6 @@ func (n *Node) closeQuorumAndConnections(ctx context.Context) error {
 func (n *Node) onDiskHang(waited time.Duration) {
 	n.log.Error("the disk of the logs hangs: giving up all leaderships, and stopping", "waited", waited)
 	n.giveUp(fmt.Errorf("%w: no sync has ended for %s", disks.ErrHangs, waited.Round(time.Second)))
-}
-
-// onDiskFull is called when producers have found no room on the disk for some time. Other nodes may
-// have room, and can lead the partitions instead.
-func (n *Node) onDiskFull(lasted time.Duration) {
-	n.log.Error("the disk of the logs is full: giving up all leaderships, and stopping", "for", lasted)
-	n.giveUp(fmt.Errorf("%w, and has been full for %s; free some space on it", disks.ErrFull, lasted))
 }
 
 // giveUp hands over all leaderships, disconnects clients, and ends the node.

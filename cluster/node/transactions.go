@@ -18,8 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/wire/mutant"
 )
 
-// These are the versions of the requests that brokers send to each other for transactions. Every
-// broker at [metadata.LevelOfTransactions] knows them.
+// These are the versions of the requests that brokers send to each other for transactions.
 const (
 	writeMarkersVersion  = 2
 	addPartitionsVersion = 5

@@ -48,7 +48,7 @@ func (p *Partition) lackedCommitted(r replication.Response) wire.Offset {
 // mayCut reports whether the follower may cut its log as a response demands. If it may not yet, the
 // controller is asked. The cut after a usual failover needs no consent.
 func (p *Partition) mayCut(request FollowerFetch, r replication.Response) bool {
-	if !r.Diverges || p.env.JudgesCuts == nil || !p.env.JudgesCuts() || mutant.TrustRestarted.On() {
+	if !r.Diverges || mutant.TrustRestarted.On() {
 		return true
 	}
 	cut := Cut{Partition: p.ID, LeaderEpoch: request.Epoch, End: request.Position, Committed: p.lackedCommitted(r)}
@@ -69,8 +69,8 @@ func (p *Partition) mayCut(request FollowerFetch, r replication.Response) bool {
 	return false
 }
 
-// takeCut returns the cut about which the controller must be asked, if there is one.
-func (p *Partition) takeCut() (_ Cut, ok bool) {
+// TakeCut returns the cut about which the controller must be asked, if there is one.
+func (p *Partition) TakeCut() (_ Cut, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.mu.cut
@@ -83,8 +83,8 @@ func (p *Partition) takeCut() (_ Cut, ok bool) {
 	return cut, true
 }
 
-// noteVerdict takes effect with the response to the next fetch.
-func (p *Partition) noteVerdict(cut Cut, v Verdict) {
+// NoteVerdict takes effect with the response to the next fetch.
+func (p *Partition) NoteVerdict(cut Cut, v Verdict) {
 	cut.WasKept = false
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -117,7 +117,7 @@ func (m *Manager) askAboutCuts(ctx context.Context, judge func(context.Context, 
 		var partitions []*Partition
 		var cuts []Cut
 		for _, p := range m.All() {
-			if cut, ok := p.takeCut(); ok && len(cuts) < maxAlterationsPerRequest {
+			if cut, ok := p.TakeCut(); ok && len(cuts) < maxAlterationsPerRequest {
 				partitions = append(partitions, p)
 				cuts = append(cuts, cut)
 			}
@@ -130,7 +130,7 @@ func (m *Manager) askAboutCuts(ctx context.Context, judge func(context.Context, 
 			m.log.Info("could not ask the controller whether logs may be truncated; retrying", "partitions", len(cuts), "error", err)
 		}
 		for i, v := range verdicts {
-			partitions[i].noteVerdict(cuts[i], v)
+			partitions[i].NoteVerdict(cuts[i], v)
 			if v.IsForbidden && !cuts[i].WasKept {
 				m.log.Error("the partition leader lacks acknowledged records; this replica keeps them, and does not follow: see 'kraftgo cluster health'",
 					"partition", partitions[i].Name, "committed", cuts[i].Committed)

@@ -44,8 +44,8 @@ type fetcher struct {
 	states map[wire.TopicIDPartition]*fetchState
 	// awake has the states that the next request visits. The others are parked: they have caught up, and
 	// the leader's session has what a request would say of them.
-	awake       []*fetchState
-	parkedUnder requestConditions
+	awake          []*fetchState
+	parkedMaxBytes int32 // the PartitionMaxBytes that the session has for the parked partitions
 	// toForget lists the partitions that the next request removes from the session.
 	toForget        []wire.TopicIDPartition
 	idleResponses   int // number of responses in a row without partitions; counted up to maxWaitDoublings
@@ -111,12 +111,6 @@ type fetchState struct {
 	caughtUp bool
 	retryAt  time.Time     // the partition is left out of fetches until then
 	backoff  time.Duration // the last pause after an error
-}
-
-// requestConditions has what a request says of a parked partition, apart from the partition's own state.
-type requestConditions struct {
-	describesLogs     bool
-	partitionMaxBytes int32
 }
 
 func (f *fetcher) add(p *Partition) {
@@ -285,25 +279,24 @@ func (f *fetcher) fetchUntilError() error {
 // one is due.
 func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue time.Duration) {
 	o, maxWait := f.owner.limits(), f.maxWait()
-	conditions := requestConditions{f.owner.env.describesLogs(), o.PartitionMaxBytes}
 	f.mu.Lock()
 	session, epoch := f.mu.session, f.mu.epoch
 	for key := range f.mu.changed {
 		f.wakeLocked(key)
 	}
-	if epoch == 0 || conditions != f.parkedUnder {
+	if epoch == 0 || o.PartitionMaxBytes != f.parkedMaxBytes {
 		for key := range f.mu.partitions {
 			f.wakeLocked(key)
 		}
 	}
 	f.mu.changed, f.mu.inFlight = nil, true // a map that is only cleared would stay as slow as at its largest
 	f.mu.Unlock()
-	f.parkedUnder = conditions
+	f.parkedMaxBytes = o.PartitionMaxBytes
 	f.dropParked()
 	defer f.dropParked()
 	m := &message.FetchRequest{
 		ReplicaID: wire.NoBroker, MaxWaitMs: int32(maxWait.Milliseconds()), MinBytes: 1, MaxBytes: o.MaxBytes, SessionID: session, SessionEpoch: epoch,
-		DescribeLogs: conditions.describesLogs,
+		DescribeLogs: true,
 	}
 	if epoch == 0 {
 		m.MaxWaitMs = 0 // so that the session exists soon: only then can the leader be nudged

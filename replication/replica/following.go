@@ -71,7 +71,6 @@ type FollowerFetch struct {
 	logcopy.Position
 	Start wire.Offset // start of the follower's log
 	// CleanedTo and RemovedBelow say how far the follower's log is compacted (see package logcopy).
-	// They are 0 unless Env.DescribesLogs returns true.
 	CleanedTo, RemovedBelow wire.Offset
 }
 
@@ -103,9 +102,8 @@ func (p *Partition) NextFetch(leader wire.BrokerID) (request FollowerFetch, ok b
 		p.mu.follower.RequireRefetch()
 	}
 	request = FollowerFetch{Epoch: p.mu.follower.Epoch(), Position: p.mu.follower.FetchPosition(at), Start: p.log.Start()}
-	if c := p.log.Compacted(); max(c.CleanedTo, c.RemovedBelow) > 0 && p.env.describesLogs() {
-		request.CleanedTo, request.RemovedBelow = c.CleanedTo, c.RemovedBelow
-	}
+	c := p.log.Compacted()
+	request.CleanedTo, request.RemovedBelow = c.CleanedTo, c.RemovedBelow
 	return request, true
 }
 
@@ -231,9 +229,6 @@ func (p *Partition) requireRefetch() {
 // was already known to agree with the leader's before this response.
 func (p *Partition) decide(request FollowerFetch, response replication.Response) (validatedBefore bool, _ replication.Action) {
 	log := storage.Receiver{Log: p.log}.State()
-	if p.Settings().Compact && !p.env.describesLogs() {
-		log.Committed = p.HighWatermark() // the leader does not say which tombstones it has removed
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f := p.mu.follower

@@ -149,7 +149,7 @@ func TestALogInWhichDamageIsFoundIsFetchedAgain(t *testing.T) {
 		// These are more records than lie between two entries of the offset index, so that a
 		// truncation reads from an index entry on.
 		for i := range wire.Offset(300) {
-			handleResponse(replication.Response{HighWatermark: i}, oneRecord(t, i, 1))
+			handleResponse(replication.Response{HighWatermark: min(i, 290)}, oneRecord(t, i, 1))
 		}
 		f, err := files.Open("/d/t-0/00000000000000000000.log")
 		if err == nil {

@@ -66,7 +66,6 @@ func (p *Partition) appendMirrored(m Mirrored) error {
 		var out Outcome
 		out.Appended, out.Code, out.Err = p.log.AppendMirrored(m.Batches, m.Epoch, m.End)
 		p.countAppend(&out)
-		p.reportFull(out.Err)
 		if out.Err != nil {
 			return out.Err
 		} else if out.Code != wire.ErrNone {
@@ -81,13 +80,4 @@ func (p *Partition) appendMirrored(m Mirrored) error {
 		}
 	}
 	return nil
-}
-
-// reportFull calls Env.OnFull if an append has failed for lack of room, and another replica could lead.
-func (p *Partition) reportFull(err error) {
-	if storage.IsFull(err) && p.env.OnFull != nil {
-		if s, leads := p.LeaderStatus(); leads && s.InSync > 1 {
-			p.env.OnFull(p)
-		}
-	}
 }

@@ -21,8 +21,7 @@ import (
 func TestAFetcherMissesNoChangeOfAParkedPartition(t *testing.T) {
 	_, d := newDisk(t)
 	defer d.Close()
-	env, describesLogs := NewSingleBrokerEnv(1), false
-	env.DescribesLogs = func() bool { return describesLogs }
+	env := NewSingleBrokerEnv(1)
 	env.prepare()
 	f := &fetcher{owner: newFetcherSet(t.Context(), env, nil, FetchOptions{}, slog.New(slog.DiscardHandler)), leader: 2, states: map[wire.TopicIDPartition]*fetchState{}}
 	f.mu.partitions = map[wire.TopicIDPartition]*Partition{}
@@ -32,7 +31,7 @@ func TestAFetcherMissesNoChangeOfAParkedPartition(t *testing.T) {
 		if err := d.Add(r); err != nil {
 			t.Fatal(err)
 		}
-		if err := d.Log(r.Key()).SetOptions(storage.Options{SharedRemoval: true, Compaction: &storage.Compaction{MinLag: time.Hour}}); err != nil {
+		if err := d.Log(r.Key()).SetOptions(storage.Options{Compaction: &storage.Compaction{MinLag: time.Hour}}); err != nil {
 			t.Fatal(err)
 		}
 		p := NewPartition(wire.TopicPartition{Topic: "t", Partition: i}, r.Key(), env, d.Log(r.Key()), Settings{}, 0)
@@ -65,8 +64,6 @@ func TestAFetcherMissesNoChangeOfAParkedPartition(t *testing.T) {
 			f.remove(p)
 		case event < 95: // as when its disk fails, the partition stays with the fetcher
 			p.Resign()
-		case event == 99:
-			describesLogs = !describesLogs
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -52,9 +52,6 @@ type Env struct {
 	// ReportSynced is called after the log of a follower was synced. It schedules a report to the
 	// partition leader.
 	ReportSynced func(*Partition)
-	// OnFull is called when the disk has no room for the records of a partition that this broker
-	// leads, if another replica is in sync and could lead the partition. OnFull may be nil.
-	OnFull func(*Partition)
 	// OnBadRecords is called when a leader has sent damaged records. The parameter from is the
 	// offset at which the fetch of these records began. OnBadRecords may be nil.
 	OnBadRecords func(p *Partition, leader wire.BrokerID, from wire.Offset)
@@ -63,11 +60,6 @@ type Env struct {
 	OnDamaged func(error)
 	// OnReplicated is called after a partition has appended records from its leader. It may be nil.
 	OnReplicated func(p *Partition, bytes int)
-	// DescribesLogs reports whether brokers send each other how far their logs are compacted (see
-	// package logcopy). nil: they do not.
-	DescribesLogs func() bool
-	// JudgesCuts reports whether the controller answers [Options.JudgeCuts]. nil: it does not.
-	JudgesCuts func() bool
 	// Remote reads the tiers of the logs. It may be nil.
 	Remote storage.Remote
 

@@ -225,7 +225,11 @@ func TestAFollowerServesReadsAndRepeatsReports(t *testing.T) {
 	}
 	p.Follow(2, 2, true, false)
 	expectReads(2, wire.ErrNotLeaderOrFollower)
-	handleResponse(2, replication.Response{LogStart: 0, Diverges: true, DivergingEpoch: 1, DivergingEnd: 2}, nil)
+	diverging := replication.Response{LogStart: 0, Diverges: true, DivergingEpoch: 1, DivergingEnd: 2}
+	handleResponse(2, diverging, nil)
+	cut, _ := p.TakeCut() // a cut below the high watermark needs the controller's consent
+	p.NoteVerdict(cut, Verdict{IsAllowed: true})
+	handleResponse(2, diverging, nil)
 	if p.Log().End() != 2 || p.HighWatermark() != 2 {
 		t.Fatalf("log end %d, high watermark %d; want 2 and 2", p.Log().End(), p.HighWatermark())
 	}

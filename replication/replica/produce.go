@@ -207,7 +207,6 @@ func (p *Partition) append(epoch wire.LeaderEpoch, out *Outcome, acks Acks, a *s
 		out.Code = wire.ErrKafkaStorageError
 	}
 	p.countAppend(out)
-	p.reportFull(out.Err)
 	return leadership, wire.ErrNone
 }
 

@@ -37,7 +37,7 @@ func (p *Partition) LimitRemoval(o wire.Offset) {
 }
 
 func (p *Partition) advanceRemovalLocked() {
-	if l := p.mu.leader; l != nil && p.env.describesLogs() {
+	if l := p.mu.leader; l != nil {
 		below := l.RemovalOffset(p.log.Compacted())
 		if limit := p.removalLimit.Load(); limit > 0 {
 			below = min(below, wire.Offset(limit-1))
@@ -52,11 +52,8 @@ func (p *Partition) RemovalWaitsFor() (followers []wire.BrokerID, offset wire.Of
 	offset = p.log.AwaitedRemoval()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.leader == nil || offset == 0 || !p.env.describesLogs() {
+	if p.mu.leader == nil || offset == 0 {
 		return nil, 0
 	}
 	return p.mu.leader.NotCleanedTo(offset), offset
 }
-
-// describesLogs calls DescribesLogs, which may be nil.
-func (e *Env) describesLogs() bool { return e.DescribesLogs != nil && e.DescribesLogs() }

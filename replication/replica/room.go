@@ -31,9 +31,6 @@ func (p *Partition) mayAppend(origin storage.Origin) bool {
 	if origin != storage.FromClient {
 		return !p.room.guard.IsExhausted()
 	}
-	if p.room.guard.IsFull() {
-		p.reportFull(room.ErrReserved)
-	}
 	return !p.LacksRoom()
 }
 

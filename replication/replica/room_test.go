@@ -28,7 +28,7 @@ func TestAFullFollowerAsksForFewRecordsThatItWouldDrop(t *testing.T) {
 	} {
 		p := NewPartition(wire.TopicPartition{Topic: "t"}, r.Key(), NewSingleBrokerEnv(1), d.Log(r.Key()), Settings{IsInternal: c.isInternal}, 0)
 		p.room.guard = room.NewGuard(t.TempDir(), room.MaxReserve, func(string) (room.Space, error) { return room.Space{Capacity: 1 << 30, Free: c.free}, nil })
-		if err := p.room.guard.Tend(false); err != nil {
+		if err := p.room.guard.Tend(); err != nil {
 			t.Fatal(err)
 		}
 		p.room.isNeeded.Store(c.isNeeded)

@@ -61,7 +61,7 @@ type Row struct {
 	Next Chain
 	// IsTiered says that replicas may give up what the chain has, so its pieces may be the only copy.
 	IsTiered bool
-	// Producers is the encoded [logcopy.LiveProducers] of the log up to End, from level 7 on. It may be empty.
+	// Producers is the encoded [logcopy.LiveProducers] of the log up to End. It may be empty.
 	Producers string
 }
 

@@ -72,9 +72,6 @@ func (d *Disk) writeCheckpoints() error {
 }
 
 func (d *Disk) writeCheckpointFile(file string, rows []format.LogOffset) error {
-	b := format.EncodeLogOffsets(rows)
-	if d.options.AddsChecksums != nil && d.options.AddsChecksums() {
-		b = format.AddChecksum(b)
-	}
+	b := format.AddChecksum(format.EncodeLogOffsets(rows))
 	return vfs.WriteFile(d.options.FS, d.options.Dir+"/"+file, b)
 }

@@ -182,10 +182,7 @@ func (c *cleaner) clean(r *replica, keys *clean.OffsetMap, thread *background.Wo
 		}
 		limit = min(limit, allowed)
 	}
-	// AllInSync must be called after the limit was read. If it returns true then, every replica has
-	// the records below the limit, also one that stops during the cleaning.
-	keepExpired := c.d.options.AllInSync != nil && !c.d.options.AllInSync(r.Key())
-	result, err := r.log.Clean(storage.Cleaning{Limit: limit, Keys: keys, KeepExpired: keepExpired, Pace: c.pacer(thread)})
+	result, err := r.log.Clean(storage.Cleaning{Limit: limit, Keys: keys, Pace: c.pacer(thread)})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.total.Add(result)

@@ -19,7 +19,6 @@ const flipEpochs = 4
 
 func flipOptions(fs vfs.FS) Options {
 	o := options(fs)
-	o.AddsChecksums = func() bool { return true }
 	o.LogOptions = func(Replica) storage.Options { return storage.Options{IndexInterval: 200} }
 	return o
 }

@@ -156,7 +156,7 @@ func (d *Disk) open() (r Report, err error) {
 		}
 		d.wal = wal.New(wal.Options{
 			SyncLogs: syncLogs, FS: fsys, Dir: dir, DirectoryID: d.uuid, MaxBytes: d.options.WALBytes, MinFileBytes: d.options.WALFileBytes, MaxFileBytes: 8 * d.options.WALFileBytes, OnFault: d.markFailed,
-			MaxClients: d.options.OpenFiles, MayGrow: d.mayGrowWAL, MayOverlap: d.options.WALMayOverlap,
+			MaxClients: d.options.OpenFiles, MayGrow: d.mayGrowWAL,
 		})
 	}
 	open := func() (err error) {
@@ -330,7 +330,7 @@ func (d *Disk) openReplica(e *entry, clean, listed bool) (*replica, storage.Open
 		},
 		WAL: d.wal, Keeper: r.keeper, Schedule: d.options.Schedule, OnFault: d.markFailed, Now: d.options.Now, AgreedTime: d.options.AgreedTime,
 		OnDirty: func() { d.markDirty(r) }, OnRetention: func() { d.rescheduleRetention(r) }, OnAppended: d.countAppended,
-		CheckRoom: d.options.Room.CheckCheckpoint, KeepTierMark: r.keeper.keepTierMark, AddsChecksums: d.options.AddsChecksums,
+		CheckRoom: d.options.Room.CheckCheckpoint, KeepTierMark: r.keeper.keepTierMark,
 	}
 	// Older versions store the start after retention only with a checkpoint. None of them opens a
 	// directory that has a position.

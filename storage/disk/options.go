@@ -65,9 +65,6 @@ type Options struct {
 	// leaves all records at or above this offset as they are, because a reader still needs them.
 	// BeforeClean may be nil.
 	BeforeClean func(wire.TopicIDPartition) (wire.Offset, error)
-	// AllInSync reports whether all replicas of a partition are known to be in sync. If it returns
-	// false, the cleaner sets [storage.Cleaning.KeepExpired]. nil: there are no other replicas.
-	AllInSync func(wire.TopicIDPartition) bool
 	// OnDeletion is [storage.Config.OnDeletion], and is also called for a deleted replica. It may be nil.
 	OnDeletion func(Replica, storage.Deletion)
 	// OnSetAside is called if a new replica needs the directory dir, and something else had this
@@ -86,8 +83,6 @@ type Options struct {
 	// write-ahead log, and each log syncs its own files after appends.
 	WALBytes           int64
 	WALFileBytes       int64         // size of the first file, for tests; 0: see [wal.Options]
-	WALMayOverlap      func() bool   // see [wal.Options.MayOverlap]
-	AddsChecksums      func() bool   // see [storage.Config.AddsChecksums]
 	CheckpointInterval time.Duration // between checkpoints of changed logs; default 1 minute
 	// CheckpointBytes is how many bytes may be appended to all logs together before the next
 	// checkpoint begins, even if CheckpointInterval has not passed. Recovery reads what was written

@@ -215,7 +215,7 @@ func TestDeletedSegmentsAreFreedBeforeTheDiskIsFull(t *testing.T) {
 		})
 		l := appendTo(t, k.Disk, firstReplica, 200)
 		before := k.fs.UsedBytes(l.Dir())
-		if err := guard.Tend(false); err != nil || guard.IsFull() {
+		if err := guard.Tend(); err != nil || guard.IsFull() {
 			t.Fatalf("error %v, or the disk is full", err)
 		}
 		k.advance(time.Second)

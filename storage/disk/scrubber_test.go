@@ -43,17 +43,7 @@ func damageSegment(t *testing.T, fs vfs.FS, r Replica, base wire.Offset) {
 // copyFrom returns a function for [Options.CopyRecords] that reads all of a range from another log.
 func copyFrom(l *storage.Log) func(context.Context, wire.TopicIDPartition, storage.Wanted) (storage.Copied, error) {
 	return func(_ context.Context, _ wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
-		s, _, err := l.Read(q.From, 1<<20, q.UpTo, true)
-		if err != nil {
-			return storage.Copied{}, err
-		}
-		defer s.Release()
-		c := storage.Copied{Batches: make([]byte, s.Len())}
-		_, err = s.ReadInto(c.Batches)
-		for rest := c.Batches; len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
-			c.Next = batch.Header(rest).NextOffset()
-		}
-		return c, err
+		return storage.Source{Log: l}.Copy(q, l.End())
 	}
 }
 

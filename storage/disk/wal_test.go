@@ -108,9 +108,8 @@ func (m *walMachine) options(fs vfs.FS) Options {
 			}
 			return storage.Options{}
 		},
-		WALMayOverlap: func() bool { return true },
-		OnDurable:     func(wire.TopicIDPartition, wire.Offset) { m.mu.Lock(); m.moved.Broadcast(); m.mu.Unlock() },
-		OnOffline:     func(err error) { m.mu.Lock(); m.offline = err; m.moved.Broadcast(); m.mu.Unlock() },
+		OnDurable: func(wire.TopicIDPartition, wire.Offset) { m.mu.Lock(); m.moved.Broadcast(); m.mu.Unlock() },
+		OnOffline: func(err error) { m.mu.Lock(); m.offline = err; m.moved.Broadcast(); m.mu.Unlock() },
 	}
 }
 

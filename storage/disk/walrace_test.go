@@ -94,7 +94,6 @@ func TestWALUnderConcurrentWork(t *testing.T) {
 			}
 			return nil
 		}))
-		o.WALMayOverlap = func() bool { return true }
 		o.LogOptions = func(Replica) storage.Options { return storage.Options{SegmentBytes: 100_000} }
 		d, _ := mustOpen(t, o)
 		var lastNumber atomic.Int64

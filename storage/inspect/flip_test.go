@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/format"
+	"github.com/kraftgo/kraftgo/storage/segment"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -67,10 +68,10 @@ func answers(t testing.TB, fsys *vfs.Mem) string {
 }
 
 // A check finds each single flipped bit in the files of a log, except those after which the node
-// still answers all reads correctly. Only index entries and the manifest have such bits. An index
-// entry only says where a search begins. So it may also have the offset of another record in the
+// still answers all reads correctly. Only index entries, .txncrc files and the manifest have such bits.
+// An index entry only says where a search begins. So it may also have the offset of another record in the
 // same batch, or of a later batch, if each search still finds its record. In the manifest, a
-// checksum may have capital letters.
+// checksum may have capital letters. A wrong .txncrc file only makes the node rebuild its index.
 func TestEveryFlippedBitIsFound(t *testing.T) {
 	whole := smallLog(t)
 	if found, r := checkPath(t, whole, "/d"); len(found) > 0 || r.Segments != 2 {
@@ -113,6 +114,7 @@ func TestEveryFlippedBitIsFound(t *testing.T) {
 // isHarmless reports whether a node answers correctly, although a bit in a file was flipped.
 func isHarmless(t *testing.T, name string, fsys *vfs.Mem, rightAnswers string) bool {
 	t.Helper()
-	mayBeHarmless := strings.HasSuffix(name, indexSuffix) || strings.HasSuffix(name, timeIndexSuffix) || strings.HasSuffix(name, format.ManifestFile)
+	mayBeHarmless := strings.HasSuffix(name, indexSuffix) || strings.HasSuffix(name, timeIndexSuffix) || strings.HasSuffix(name, format.ManifestFile) ||
+		strings.HasSuffix(name, segment.TxnSumSuffix)
 	return mayBeHarmless && answers(t, fsys) == rightAnswers
 }

@@ -11,9 +11,6 @@ type Receiver struct {
 	End   Position
 	Ends  EpochEnds
 	Compaction
-	// Committed is an offset below which the log has only committed records, which the source may
-	// have compacted. 0: none is known.
-	Committed wire.Offset
 	// HasOneSource means that the log was empty when it began to copy from the present source.
 	HasOneSource bool
 	// IsReliedOn means that the cluster may elect this replica. Such a log is never emptied because
@@ -184,7 +181,7 @@ func decideDivergence(r Receiver, o Offer) Decision {
 		// The source has deleted all records that the truncated log would keep. That log might end
 		// within the batch in which the source starts, and then this batch could not be appended.
 		return Decision{Kind: BeginAgain, Offset: o.Start}
-	case truncateTo < max(r.CleanedTo, r.Committed) && truncateTo > r.Start && !r.IsReliedOn && o.Start >= 0:
+	case truncateTo < r.CleanedTo && truncateTo > r.Start && !r.IsReliedOn && o.Start >= 0:
 		// The truncated log would lack the records that the cut ones have replaced, or keep records
 		// whose tombstones are cut off and gone at the source.
 		return Decision{Kind: BeginAgain, Offset: o.Start}

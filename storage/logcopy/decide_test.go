@@ -7,7 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// These cases need leader epochs, elections or logs from before level 3, which TestExploreCopies
+// These cases need leader epochs, elections or logs of kraftgo 0.2, which TestExploreCopies
 // does not have. The receiver ends at offset 20, and the source offers a batch from there.
 func TestDecisionsAfterElectionsAndUpgrades(t *testing.T) {
 	epochs := []wire.EpochStart{{Epoch: 1, Start: 0}, {Epoch: 4, Start: 50}}

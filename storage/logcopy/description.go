@@ -25,7 +25,7 @@ type Description struct {
 	// Epochs has the starts of the source's leader epochs in ascending order, from the epoch at the
 	// beginning of the part on. It may be empty if the part is.
 	Epochs []wire.EpochStart
-	// Producers may be nil. Brokers send it only from level 7 on.
+	// Producers may be nil.
 	Producers *LiveProducers
 }
 

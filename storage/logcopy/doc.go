@@ -43,9 +43,7 @@
 //
 // # What if
 //
-//   - the source sends no description, as before level 3 of kraftgo.version: the receiver cannot
-//     know what is gone, and continues;
-//   - a log was compacted before level 3: its RemovedBelow is its CleanedTo. The partition begins
+//   - a log was compacted by kraftgo 0.2: its RemovedBelow is its CleanedTo. The partition begins
 //     with the highest such offset of all replicas. A replica whose CleanedTo is lower is cleaned
 //     at once;
 //   - a leader epoch starts among records that compaction has removed: the receiver takes the start

@@ -74,14 +74,6 @@ func (m *Repair) Add(source Compaction) Fit {
 	return Fits
 }
 
-// MayLackMarkers reports whether the records below the range may have a committed batch whose marker
-// a source has removed, together with the batch. The source is cleaned up to cleanedTo. Such a batch
-// does harm only in a copy that gets no description, which takes its transaction for open. The
-// remedy is that for [SourceIsAhead].
-func (m Repair) MayLackMarkers(cleanedTo wire.Offset) bool {
-	return cleanedTo > max(m.base, m.cleanedTo)
-}
-
 // Result returns the state of the log after the range was replaced by the parts. A lower CleanedTo
 // and a higher RemovedBelow must be durable before the replacement, and a higher CleanedTo only
 // after it.

@@ -249,9 +249,9 @@ func (g *Guard) verifyInodesLocked(s Space) Space {
 
 func (g *Guard) hasFailedLocked() bool { return time.Since(g.mu.failedAt) < failureLasts }
 
-// Tend measures the disk, adjusts the files of the reserve if mayHold is true, and finds out whether
+// Tend measures the disk, adjusts the files of the reserve, and finds out whether
 // there is room again. It should be called each second. A full disk is no error.
-func (g *Guard) Tend(mayHold bool) (err error) {
+func (g *Guard) Tend() (err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	b := g.measureLocked()
@@ -261,7 +261,7 @@ func (g *Guard) Tend(mayHold bool) (err error) {
 	if g.hasFailedLocked() {
 		return nil // a write may still be taking the reserve, and would never end if that grew again
 	}
-	if mayHold && b.Capacity > 0 {
+	if b.Capacity > 0 {
 		err = g.holdLocked(b)
 	}
 	if lacksRoom(err) {

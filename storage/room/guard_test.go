@@ -98,7 +98,7 @@ func newSmallDisk(t *testing.T) *smallDisk {
 func (d *smallDisk) free() int64 { return max(64*mib-d.foreign-d.mem.UsedBytes("/d"), 0) }
 
 func (d *smallDisk) tend() {
-	if err := d.Tend(true); err != nil {
+	if err := d.Tend(); err != nil {
 		d.t.Fatal(err)
 	}
 }
@@ -207,14 +207,11 @@ func TestFollowersKeepAShareForLeadersThatWait(t *testing.T) {
 	}
 }
 
-func TestAReserveHasAFileOnlyIfItMay(t *testing.T) {
+func TestAReserveHasAFile(t *testing.T) {
 	dir := t.TempDir()
 	g := NewGuard(dir, 4*mib, Measure)
 	var s syscall.Stat_t
-	if err := g.Tend(false); err != nil || syscall.Stat(dir+"/"+ReserveFile, &s) == nil {
-		t.Fatalf("error %v, or a file that an older version would not remove", err)
-	}
-	if err := errors.Join(g.Tend(true), syscall.Stat(dir+"/"+ReserveFile, &s)); err != nil || s.Size != 3*mib {
+	if err := errors.Join(g.Tend(), syscall.Stat(dir+"/"+ReserveFile, &s)); err != nil || s.Size != 3*mib {
 		t.Errorf("error %v and %d bytes, want 3 MiB", err, s.Size)
 	}
 }

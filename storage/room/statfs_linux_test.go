@@ -21,7 +21,7 @@ func TestOddNumbersOfAFileSystemDoNotMakeItFull(t *testing.T) {
 	} {
 		s := fileSystemOf(&c.reported).Space
 		g := NewGuard(t.TempDir(), MaxReserve, func(string) (Space, error) { return s, nil })
-		if err := g.Tend(true); err != nil || g.IsFull() || s.Free != c.wantFree {
+		if err := g.Tend(); err != nil || g.IsFull() || s.Free != c.wantFree {
 			t.Errorf("%s: error %v, full: %t, %+v; want %d free bytes", name, err, g.IsFull(), s, c.wantFree)
 		}
 	}

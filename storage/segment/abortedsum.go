@@ -43,9 +43,6 @@ func (s *Segment) readAbortedFile() (entries []format.AbortedEntry, exists, isVa
 // writeAbortedSum writes the checksum for a .txnindex file with these entries, under a name with the suffix.
 // A full disk only leaves the index unchecked.
 func (s *Segment) writeAbortedSum(entries []format.AbortedEntry, suffix string) error {
-	if s.dir.AddsChecksums == nil || !s.dir.AddsChecksums() {
-		return nil
-	}
 	f, err := s.dir.FS.Create(s.Path + TxnSumSuffix + suffix)
 	if err == nil {
 		_, err = f.WriteAt(encodeAbortedSum(encodeAborted(nil, entries)), 0)

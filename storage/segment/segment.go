@@ -19,8 +19,6 @@ type Dir struct {
 	Path  string
 	FS    vfs.FS
 	Files *FileCache
-	// AddsChecksums reports whether a .txnindex file gets a checksum when it is written. nil: never.
-	AddsChecksums func() bool
 	// FindAborted returns the transactions whose abort marker is in a segment. It is called if the
 	// file with them is damaged or lost. A transaction may have begun in an earlier segment, so
 	// FindAborted reads the batches of several segments. Meanwhile the segment's list of aborted

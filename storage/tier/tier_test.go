@@ -59,7 +59,7 @@ type world struct {
 	crashedKept storage.Kept
 }
 
-var options = storage.Options{SegmentBytes: 1024, KeepOld: true, Replicated: true, MarksTier: true}
+var options = storage.Options{SegmentBytes: 1024, KeepOld: true, Replicated: true}
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{T: t, random: rand.New(rand.NewPCG(seed, 0)), chain: bucket.Chain{ID: 1, End: bucket.EmptyAt(0)}}

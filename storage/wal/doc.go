@@ -48,7 +48,7 @@
 // waiting in Void, because that other goroutine writes the void. But the function must not wait for
 // Close of the write-ahead log, because Close waits until the durable functions have returned.
 //
-// On a slow disk, up to three groups are in flight ([Options.MayOverlap]). They become durable in
+// On a slow disk, up to three groups are in flight. They become durable in
 // their order, whichever the disk completes first.
 //
 // Files are filled one after the other. A file is reused when all bytes that it has are also synced

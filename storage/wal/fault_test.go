@@ -45,6 +45,13 @@ func (g *gate) block(op vfs.Op) {
 	g.op, g.entered, g.results = op, make(chan struct{}, 100), make(chan error)
 }
 
+// assumeFastDisk keeps the next write from overlapping the one in flight.
+func assumeFastDisk(l *Log) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.disk.latency = 0
+}
+
 // waitFor returns the result of a function that was passed to `start`. The test fails if the call
 // takes too long.
 func waitFor(t *testing.T, what string, done <-chan error) error {
@@ -78,6 +85,7 @@ func TestAFailedWriteEndsWaitingVoids(t *testing.T) {
 	g.block(vfs.OpWrite)
 	a.Add(0, 0, []byte("x"), 1, 0)
 	<-g.entered
+	assumeFastDisk(l)
 	voided := start(b.Void)
 	isVoidWaiting := func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.mu.staging.waiting) > 0 }
 	wait.Until(t, "the void waits for its write", isVoidWaiting)
@@ -293,6 +301,7 @@ func TestWriteDoesNotWaitForAnotherWrite(t *testing.T) {
 	a.Stage(0, 0, []byte("x"), 1, 0)
 	first := start(func() error { a.Write(true); return nil })
 	<-g.entered
+	assumeFastDisk(l)
 	if !b.Stage(0, 1, []byte("x"), 2, 0) {
 		t.Fatal("Stage returned false, want true")
 	}

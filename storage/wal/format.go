@@ -20,8 +20,7 @@ const (
 	voidBelowSize = voidSize + 8           // size of an entryVoidBelow
 	entryWrite    = 1                      // the kind of an entry with bytes of a segment
 	entryVoid     = 2                      // the kind of a void for all segments of a partition
-	// entryVoidBelow is the kind of a void for the segments below an offset. It is written only
-	// from level 2 of kraftgo.version on, since older nodes do not know it.
+	// entryVoidBelow is the kind of a void for the segments below an offset.
 	entryVoidBelow = 3
 	// maxFileSize is the size of the largest file that Replay reads. [Options.MaxFileBytes] is
 	// limited to it.

@@ -28,12 +28,11 @@ type reorderingDisk struct {
 	inFlight []chan error
 }
 
-func newReorderingDisk(t *testing.T, mayOverlap bool) *reorderingDisk {
+func newReorderingDisk(t *testing.T) *reorderingDisk {
 	d := &reorderingDisk{files: testFS(t), durable: newDurableWaiter()}
 	o := testOptions(vfs.Inject(d.files, d.hold))
 	o.MaxBytes, o.MinFileBytes = 1<<20, 32<<10
 	o.MayGrow = func(int64) bool { return false }
-	o.MayOverlap = func() bool { return mayOverlap }
 	d.log = New(o)
 	addFile(t, d.log)
 	addFile(t, d.log)
@@ -76,35 +75,33 @@ func (d *reorderingDisk) complete(i int, err error) {
 // The disk completes writes in any order, and fails some. A power cut after any step leaves all
 // durable entries without a gap, and nothing that counts as damage.
 func TestOverlappingWrites(t *testing.T) {
-	for mayOverlap, want := range map[bool]int{false: 1, true: maxInFlight} {
-		most := 0
-		for seed := range uint64(40) {
-			synctest.Test(t, func(t *testing.T) {
-				d, random := newReorderingDisk(t, mayOverlap), rand.New(rand.NewPCG(seed, 0))
-				synced := 0
-				for range 100 {
-					switch n := random.IntN(100); {
-					case n < 10:
-						synced = d.added
-						d.client.Synced(d.client.Added())
-						d.log.syncClients()
-					case n < 60 || len(d.inFlight) == 0:
-						d.add(random.IntN(6000))
-					case n == 60:
-						d.complete(random.IntN(len(d.inFlight)), syscall.EIO)
-					default:
-						d.complete(random.IntN(len(d.inFlight)), nil)
-					}
-					most = max(most, len(d.inFlight))
-					if err := checkPowerCut(d.files.Crash(random), synced, int(d.durable.end)); err != nil {
-						t.Fatalf("seed %d: broken: %v", seed, err)
-					}
+	most := 0
+	for seed := range uint64(40) {
+		synctest.Test(t, func(t *testing.T) {
+			d, random := newReorderingDisk(t), rand.New(rand.NewPCG(seed, 0))
+			synced := 0
+			for range 100 {
+				switch n := random.IntN(100); {
+				case n < 10:
+					synced = d.added
+					d.client.Synced(d.client.Added())
+					d.log.syncClients()
+				case n < 60 || len(d.inFlight) == 0:
+					d.add(random.IntN(6000))
+				case n == 60:
+					d.complete(random.IntN(len(d.inFlight)), syscall.EIO)
+				default:
+					d.complete(random.IntN(len(d.inFlight)), nil)
 				}
-			})
-		}
-		if most != want {
-			t.Errorf("overlapping %t: at most %d writes were in flight, want %d", mayOverlap, most, want)
-		}
+				most = max(most, len(d.inFlight))
+				if err := checkPowerCut(d.files.Crash(random), synced, int(d.durable.end)); err != nil {
+					t.Fatalf("seed %d: broken: %v", seed, err)
+				}
+			}
+		})
+	}
+	if most != maxInFlight {
+		t.Errorf("at most %d writes were in flight, want %d", most, maxInFlight)
 	}
 }
 
@@ -146,7 +143,7 @@ func checkPowerCut(fs vfs.FS, synced, durable int) error {
 func TestDamageIsFoundInAllButTheLastWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const groups, groupsPerFile = 14, 8
-		d := newReorderingDisk(t, true)
+		d := newReorderingDisk(t)
 		for i := range groups {
 			if d.add(1); i < groups-maxInFlight {
 				d.complete(0, nil)
@@ -175,7 +172,7 @@ func TestDamageIsFoundInAllButTheLastWrites(t *testing.T) {
 func TestDamageThatHidesAFileIsFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reused, second = "/d/" + fileNamePrefix + "1", "/d/" + fileNamePrefix + "2"
-		d := newReorderingDisk(t, true)
+		d := newReorderingDisk(t)
 		write := func(groups int) {
 			for range groups {
 				d.add(1)

@@ -45,9 +45,6 @@ type Options struct {
 	SyncLogs func([]wire.TopicIDPartition)
 	// MayGrow reports whether the disk can spare a further file of this size. It may be nil.
 	MayGrow func(bytes int64) bool
-	// MayOverlap reports whether a group may be written while earlier ones are in flight. The check
-	// of kraftgo 0.5 takes what a power cut then leaves for damage. It must not block. nil: never.
-	MayOverlap func() bool
 	// OnFault is called once, when a write or the sync of a new file has failed. It may be nil.
 	OnFault func(error)
 }
@@ -57,9 +54,6 @@ func (o Options) withDefaults() Options {
 	o.MinFileBytes = min(cmp.Or(o.MinFileBytes, 4<<20), o.MaxBytes/2) &^ (blockSize - 1)
 	o.MaxFileBytes = max(min(cmp.Or(o.MaxFileBytes, 32<<20), o.MaxBytes/2, maxFileSize-blockSize)&^(blockSize-1), o.MinFileBytes)
 	o.MaxClients = cmp.Or(o.MaxClients, 4096)
-	if o.MayOverlap == nil {
-		o.MayOverlap = func() bool { return false }
-	}
 	return o
 }
 

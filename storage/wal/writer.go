@@ -28,7 +28,7 @@ func (l *Log) mayWriteLocked() bool {
 		return false
 	}
 	n := l.inFlightLocked()
-	return n == 0 || n < maxInFlight && l.mu.disk.gainsByOverlap() && l.options.MayOverlap()
+	return n == 0 || n < maxInFlight && l.mu.disk.gainsByOverlap()
 }
 
 // wakeWriterLocked makes sure that a writer writes the staged group.
@@ -193,7 +193,7 @@ func (l *Log) beginFileLocked(g *group) (p, trailer place) {
 		trailer = l.placeLocked(&group{used: headerSize})
 	}
 	var previousGroups uint32
-	if n := len(l.mu.files); n > 0 && l.options.MayOverlap() {
+	if n := len(l.mu.files); n > 0 {
 		previousGroups = uint32(l.mu.files[n-1].groups)
 	}
 	l.mu.free = slices.Delete(l.mu.free, next, next+1)

@@ -170,9 +170,6 @@ func (m *Monitor) Measure(ctx context.Context) ([]Lag, error) {
 // measure is Measure, and also returns how many offsets it has looked at.
 func (m *Monitor) measure(ctx context.Context) (_ []Lag, offsets int, _ error) {
 	image := m.opts.Image()
-	if image.Level() < metadata.LevelOfLag {
-		return nil, 0, nil
-	}
 	var assignments []groups.Assignment
 	if m.opts.Assignments != nil {
 		assignments = m.opts.Assignments()

@@ -20,8 +20,8 @@ import (
 // testImage returns the metadata of three brokers, of which broker 3 is fenced. The topics "a" and
 // "b" have the partitions 0 to 3. Broker p+1 leads partition p of each topic, except that partition
 // 3 has no leader.
-func testImage(level int16) *metadata.Image {
-	records := []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)}}
+func testImage() *metadata.Image {
+	var records []metadata.Record
 	for id := range wire.BrokerID(3) {
 		records = append(records, &metadata.RegisterBroker{Broker: id + 1, Directory: wire.UUID{byte(id + 1)}}, &metadata.BrokerState{Broker: id + 1, Fenced: id == 2})
 	}
@@ -37,8 +37,8 @@ func testImage(level int16) *metadata.Image {
 
 // testOptions returns the options of broker 1. In each partition, a record was written each second
 // since 1970. So the offset of a record is also its time in seconds.
-func testOptions(level int16, committed ...groups.CommittedOffset) Options {
-	image := testImage(level)
+func testOptions(committed ...groups.CommittedOffset) Options {
+	image := testImage()
 	unread := func(offsets []replica.PartitionOffset) (out []replica.Unread) {
 		for _, p := range offsets {
 			now := time.Now().Unix()
@@ -70,7 +70,7 @@ func testOptions(level int16, committed ...groups.CommittedOffset) Options {
 func TestLagsByGroupAndTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := wire.Offset(time.Now().Unix())
-		m := New(testOptions(metadata.LevelOfLag,
+		m := New(testOptions(
 			groups.CommittedOffset{Group: "g", Topic: "a", Partition: 0, Offset: now - 10},
 			groups.CommittedOffset{Group: "g", Topic: "a", Partition: 1, Offset: now - 30},
 			groups.CommittedOffset{Group: "g", Topic: "a", Partition: 2, Offset: now - 500},
@@ -87,23 +87,12 @@ func TestLagsByGroupAndTopic(t *testing.T) {
 	})
 }
 
-// Brokers of an older version cannot report to other brokers what is unread. So nothing is measured
-// before the upgrade is finalized.
-func TestNoLagsBeforeTheUpgrade(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := New(testOptions(metadata.LevelOfLag-1, groups.CommittedOffset{Group: "g", Topic: "a"}))
-		if got := m.Lags(); got != nil {
-			t.Errorf("the lags are %v, want none", got)
-		}
-	})
-}
-
 // After a measurement, a Monitor does not measure for a hundred times as long as the measurement
 // took, even if Lags is called all the time. If a measurement is slow, Lags waits for maxWait, and
 // then returns the lags from before.
 func TestMeasurementsAreRare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := testOptions(metadata.LevelOfLag)
+		o := testOptions()
 		measurementTime, measured := 3*time.Second, 0
 		o.Committed = func(context.Context) ([]groups.CommittedOffset, error) {
 			<-time.After(measurementTime)
@@ -141,7 +130,7 @@ func TestPartitionsWithoutAnOffset(t *testing.T) {
 			a := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: partitions}}}
 			return groups.Assignment{Group: group, Data: a.AppendTo(nil)}
 		}
-		o := testOptions(metadata.LevelOfLag, groups.CommittedOffset{Group: "g", Topic: "a", Offset: wire.Offset(now - 10)})
+		o := testOptions(groups.CommittedOffset{Group: "g", Topic: "a", Offset: wire.Offset(now - 10)})
 		o.Assignments = func() []groups.Assignment {
 			return []groups.Assignment{assign("g", "a", 0, 1), assign("h", "a", 0, 1, 1, 3, -1, 99), assign("h", "gone", 0), {Group: "i", Data: []byte{1}}}
 		}
@@ -155,7 +144,7 @@ func TestPartitionsWithoutAnOffset(t *testing.T) {
 func TestPausedLeaderFreezesNoLag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
-		o := testOptions(metadata.LevelOfLag, groups.CommittedOffset{Group: "g", Topic: "a", Partition: 1, Offset: wire.Offset(begun.Unix())})
+		o := testOptions(groups.CommittedOffset{Group: "g", Topic: "a", Partition: 1, Offset: wire.Offset(begun.Unix())})
 		pauses := make(chan time.Duration, 1)
 		o.Remote = func(_ context.Context, _ *metadata.BrokerInfo, offsets []replica.PartitionOffset) ([]replica.Unread, error) {
 			<-time.After(<-pauses)

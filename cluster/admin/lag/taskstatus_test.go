@@ -15,7 +15,7 @@ import (
 
 func TestASilentLeaderIsAFailureThatEndsWithoutAScrape(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := testOptions(metadata.LevelOfLag, groups.CommittedOffset{Group: "g", Topic: "a"}, groups.CommittedOffset{Group: "g", Topic: "a", Partition: 1})
+		o := testOptions(groups.CommittedOffset{Group: "g", Topic: "a"}, groups.CommittedOffset{Group: "g", Topic: "a", Partition: 1})
 		o.Duties = background.NewTaskStatuses()
 		go o.Duties.Run(t.Context())
 		backAt := time.Now().Add(2 * time.Minute)

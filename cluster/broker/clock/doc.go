@@ -10,7 +10,7 @@
 // # What if
 //
 //   - a clock is wrong, or steps: the node goes on with the agreed time. The controller sets it aside;
-//   - the cluster has one broker, or a level below 5: each node goes by its own clock;
+//   - the cluster has one broker: it goes by its own clock;
 //   - brokers are down: their last readings count until the controller changes, unless they were far
 //     off. So the survivor of two nodes goes on deleting, and waits if it starts alone;
 //   - half of the brokers or more are gone: the others have an agreement once all of them, and at

@@ -21,7 +21,7 @@
 //
 // # Proof for the deletion of an unassigned replica
 //
-// From feature level 6, each log directory stores a position in the metadata's history, which the
-// cluster's history must include. Below that level, the node must receive the change that deleted
-// or moved the replica. Without that proof, the replica is quarantined.
+// Each log directory stores a position in the metadata's history, which the cluster's history must
+// include. If it has none yet, the node must receive the change that deleted or moved the replica.
+// Without that proof, the replica is quarantined.
 package placement

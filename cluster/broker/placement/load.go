@@ -69,7 +69,7 @@ func (p *Placement) EvenOutDirectories(ctx context.Context) {
 		s := live.In(p.opts.Settings, m).Controller.Balancer
 		switch wait = time.Second; {
 		case len(p.opts.Disk.Moves()) > 0:
-		case !s.IsEnabled || m.Level() < metadata.LevelOfBalancer:
+		case !s.IsEnabled:
 			b = control.DirectoryBalancer{}
 			worker.Forget("")
 		case !p.moveBetweenDirectories(&b, m, s, worker):

@@ -200,9 +200,6 @@ func (p *Placement) Apply(image *metadata.Image, records []metadata.Record) {
 		return
 	}
 	p.placing.Store(image)
-	if p.last.Level() < metadata.LevelOfLineage && image.Level() >= metadata.LevelOfLineage {
-		defer p.discardLeftovers(image) // stores the first position
-	}
 	c := changes{placement: p, image: image}
 	for _, r := range records {
 		c.add(r)
@@ -261,8 +258,6 @@ func (c *changes) add(r metadata.Record) {
 	case *metadata.RemoveTopic:
 		p.deleteTopic(r.Topic)
 		p.opts.OnTopicsDeleted()
-	case *metadata.Feature:
-		c.settingsChanged = true // some settings have an effect only from a certain feature level on
 	case *metadata.ConfigRecord:
 		switch r.Resource.Type {
 		case metadata.ResourceTopic, metadata.ResourceMirroredTopic:

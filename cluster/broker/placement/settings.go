@@ -63,8 +63,6 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 			FlushInterval:        flushInterval(number("flush.ms")),
 			SegmentJitter:        config.Milliseconds(number("segment.jitter.ms")),
 			VerifyTransactions:   s.Bool(m, "transaction.partition.verification.enable"),
-			SharedRemoval:        m.Level() >= metadata.LevelOfLogDescriptions,
-			MarksTier:            m.Level() >= metadata.LevelOfKeptTiers,
 		},
 		Request: replica.Settings{
 			Durability: durability, MaxMessageBytes: int(number("max.message.bytes")),

@@ -109,8 +109,8 @@ func (p *Placement) setAside(d *disk.Disk, r disk.Replica) error {
 	return d.SetAside(r.Key())
 }
 
-// recentChanges is the proof for a log directory without a position, as below
-// [metadata.LevelOfLineage]. Metadata that has known a replica has removed it on purpose.
+// recentChanges is the proof for a log directory without a position, such as one of
+// kraftgo 0.5. Metadata that has known a replica has removed it on purpose.
 type recentChanges struct {
 	deleted  map[wire.TopicID]bool
 	assigned map[wire.TopicIDPartition]bool // to this broker, at some time

@@ -32,7 +32,7 @@ func TestAnUnassignedReplicaIsDeletedOnlyWithProof(t *testing.T) {
 	}{
 		"deleted":                        {level: 6, missed: deletion},
 		"moved":                          {level: 6, missed: move},
-		"deleted after an upgrade":       {level: 5, upgrade: 6, missed: deletion},
+		"deleted after a migration":      {level: 5, upgrade: 7, missed: deletion},
 		"unknown to a fork":              {level: 6, isFork: true, wantAside: 1},
 		"elsewhere in a fork":            {level: 6, isFork: true, missed: topic("a", other), wantAside: 1},
 		"deleted recently at level 5":    {level: 5, missed: deletion, isRecent: true},
@@ -49,8 +49,13 @@ func TestAnUnassignedReplicaIsDeletedOnlyWithProof(t *testing.T) {
 			b.change(topic("a", self)...)
 			b.appendRecord(wire.TopicIDPartition{Topic: topicID("a")})
 			if c.upgrade > 0 {
+				// A migration raises the level before the node opens its log directories.
+				b.stop()
 				commit(t, b.state, 1, level(c.upgrade))
-				b.Apply(b.state.Image(), b.state.AppliedRecords())
+				b = openTestBroker(t, b.files, b.state)
+				if err := b.Begin(); err != nil {
+					t.Fatal(err)
+				}
 			}
 			state := b.state
 			if c.isFork {

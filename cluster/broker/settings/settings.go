@@ -265,17 +265,14 @@ func Of(s control.Settings, m *metadata.Image) *Broker {
 	}
 }
 
-// cleanerOf returns how compacted logs are cleaned. They are cleaned only at level 2 of
-// kraftgo.version and above. At lower levels, some brokers may still run an older program, which
-// does not know what a cleaner writes. After a cleaning, the replicas of a log also have different
-// bytes.
+// cleanerOf returns how compacted logs are cleaned.
 func cleanerOf(s control.Settings, m *metadata.Image) Cleaner {
 	o := Cleaner{
 		Threads: int(s.Int(m, "log.cleaner.threads")), MapBytes: s.Int(m, "log.cleaner.dedupe.buffer.size"),
 		Backoff: config.Milliseconds(s.Int(m, "log.cleaner.backoff.ms")),
 	}
 	o.BytesPerSecond, _ = strconv.ParseFloat(s.Text(m, "log.cleaner.io.max.bytes.per.second"), 64)
-	if !s.Bool(m, "log.cleaner.enable") || m.Level() < metadata.LevelOfCompaction {
+	if !s.Bool(m, "log.cleaner.enable") {
 		o.Threads = 0
 	}
 	return o
@@ -290,7 +287,6 @@ type resolved struct {
 	image    *metadata.Image
 	own, all map[string]string // what the image sets on this broker, and on all brokers
 	founded  map[string]string // the defaults of the cluster
-	level    int16             // of the image
 	values   *Broker
 }
 
@@ -303,9 +299,9 @@ func (l *Live) In(s control.Settings, m *metadata.Image) *Broker {
 	}
 	next := &resolved{
 		image: m, own: m.Config(metadata.Resource{Type: metadata.ResourceBroker, Name: strconv.Itoa(int(s.Broker))}),
-		all: m.Config(metadata.Resource{Type: metadata.ResourceBroker}), founded: m.Config(metadata.Resource{Type: metadata.ResourceCluster}), level: m.Level(),
+		all: m.Config(metadata.Resource{Type: metadata.ResourceBroker}), founded: m.Config(metadata.Resource{Type: metadata.ResourceCluster}),
 	}
-	if last != nil && last.level == next.level && maps.Equal(last.founded, next.founded) && maps.Equal(last.own, next.own) && maps.Equal(last.all, next.all) {
+	if last != nil && maps.Equal(last.founded, next.founded) && maps.Equal(last.own, next.own) && maps.Equal(last.all, next.all) {
 		next.values = last.values
 	} else {
 		next.values = Of(s, m)

@@ -121,7 +121,7 @@ func (c *coordinatorDamage) search(place damagedPlace, mayHandOver bool) copies 
 		return copyMayExist
 	}
 	p := &t.Partitions[place.partition.Partition]
-	if p.Leader != d.opts.Dir.Broker || len(p.Replicas) > 1 && m.Level() < metadata.LevelOfRepairs {
+	if p.Leader != d.opts.Dir.Broker {
 		return copyMayExist
 	}
 	found := copiesDamaged

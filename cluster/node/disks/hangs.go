@@ -2,6 +2,7 @@ package disks
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -9,6 +10,9 @@ import (
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
+
+// ErrHangs is the reason for which a node gives up a disk that hangs.
+var ErrHangs = errors.New("the disk of the logs does not answer")
 
 // A node gives up a disk that hangs only if another node can do better. If all nodes share the storage
 // that stalls, or if there is no other node, a stop would only make the outage longer.
@@ -82,9 +86,6 @@ func (d *Directories) peers() []*metadata.BrokerInfo {
 // hasSounderPeer reports whether the disks of another broker work now.
 func (d *Directories) hasSounderPeer() bool {
 	peers := d.peers()
-	if d.opts.Metadata.Image().Level() < metadata.LevelOfVitals { // they cannot be asked
-		return len(peers) > 0
-	}
 	ctx, cancel := context.WithTimeout(d.opts.Context, peerCheckTimeout)
 	defer cancel()
 	results := make(chan error, len(peers))

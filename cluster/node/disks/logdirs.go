@@ -102,7 +102,6 @@ type Options struct {
 	OnSync          func(time.Duration)
 	Fail, FailStart func(error)                // report that the node cannot go on; the second also ends a start that waits
 	OnHang          func(waited time.Duration) // the disk of the first directory hangs
-	OnFull          func(lasted time.Duration) // that disk has no room; it returns when the node has failed
 	Tune            func(*disk.Options)        // for tests; may be nil
 	OnDeletion      func(disk.Replica, storage.Deletion)
 	// AgreedTime is that of [storage.Config].
@@ -116,7 +115,6 @@ type Options struct {
 type Directories struct {
 	opts         Options
 	storage      *replica.Storage
-	full         fullDisks
 	hangs        sync.Map      // by directory: for how long its disk has hung, if that is past the timeout
 	stopWatching chan struct{} // closed when the node stops watching its disks
 }
@@ -170,7 +168,6 @@ func (d *Directories) directoryOptions(first string) (logdirs.Options, error) {
 		OnOffline: d.onDirectoryOffline,
 		OnReturn: func(path string, _ disk.Report) {
 			d.opts.Log.Info("a log directory works again", "directory", path)
-			d.full.forget(path)
 			if p := d.opts.Placement(); p != nil {
 				p.DirectoryReturned()
 			}
@@ -238,9 +235,6 @@ func (d *Directories) useWatchedFS(o *disk.Options) *vfs.Watched {
 // mayPlaceIn reports whether a log directory may get new replicas.
 func (d *Directories) mayPlaceIn(path string) bool {
 	m := d.opts.Metadata.Image()
-	if m.Level() < metadata.LevelOfDirectories && path != d.storage.Dir() {
-		return false
-	}
 	self := m.Broker(d.opts.Dir.Broker)
 	return self == nil || !control.CordonedDirectory(m, self, path)
 }
@@ -319,20 +313,6 @@ func (d *Directories) topicName(id wire.TopicID) string {
 	return ""
 }
 
-// allInSync reports whether all replicas of a partition are in sync. It returns false while this
-// broker has no session with the controller, because its metadata may be outdated then.
-func (d *Directories) allInSync(id wire.TopicIDPartition) bool {
-	if agent := d.opts.Agent(); agent == nil || !agent.Alive() {
-		return false
-	}
-	t := d.opts.Metadata.Image().TopicByID(id.Topic)
-	if t == nil || int(id.Partition) >= len(t.Partitions) {
-		return false
-	}
-	p := &t.Partitions[id.Partition]
-	return len(p.ISR) == len(p.Replicas)
-}
-
 // diskOptions returns the options of the log directory dir that are the same for all log
 // directories. Some options of the first log directory differ from those of the others: the callers
 // of Options add them. The parameter directories is the number of log directories that the node
@@ -343,7 +323,7 @@ func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 		LogOptions: func(r disk.Replica) storage.Options {
 			return placement.TopicSettings(*d.opts.Settings, d.opts.Metadata.Image(), r.Topic).Log
 		},
-		CopyRecords: d.copyRecords, CopyMissing: d.copyMissing, OnDamage: d.logDamage, AllInSync: d.allInSync,
+		CopyRecords: d.copyRecords, CopyMissing: d.copyMissing, OnDamage: d.logDamage,
 		OnUncleanable: func(id wire.TopicIDPartition, err error) {
 			d.opts.Log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has free space, after damage in the log was repaired, and at least every ten minutes", "topic", d.topicName(id.Topic), "partition", id.Partition, "error", err)
 		},
@@ -357,8 +337,6 @@ func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 		RetentionInterval:  d.opts.Storage.RetentionCheckInterval,
 		ProducersInterval:  d.opts.Storage.ProducerCheckInterval,
 		WALBytes:           d.opts.Storage.WALBytes,
-		AddsChecksums:      func() bool { return d.opts.Metadata.Image().Level() >= metadata.LevelOfChecksums },
-		WALMayOverlap:      func() bool { return d.opts.Metadata.Image().Level() >= metadata.LevelOfOverlappingWrites },
 		OpenFiles:          logFileLimit(directories),
 	}
 }

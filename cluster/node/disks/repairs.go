@@ -23,9 +23,6 @@ func (d *Directories) copyRecords(ctx context.Context, key wire.TopicIDPartition
 	if t == nil || int(key.Partition) >= len(t.Partitions) {
 		return storage.Copied{}, disk.ErrNoCopy
 	}
-	if m.Level() < metadata.LevelOfRepairs {
-		return storage.Copied{}, &metadata.LevelTooLowError{Needs: metadata.LevelOfRepairs, Finalized: m.Level()}
-	}
 	p := &t.Partitions[key.Partition]
 	others := slices.DeleteFunc(slices.Clone(p.ISR), func(id wire.BrokerID) bool { return id == d.opts.Dir.Broker })
 	if i := slices.Index(others, p.Leader); i > 0 {
@@ -73,9 +70,6 @@ func (d *Directories) copyMissing(ctx context.Context, key wire.TopicIDPartition
 		b := m.Broker(id)
 		if id == d.opts.Dir.Broker || b == nil {
 			continue
-		}
-		if m.Level() < metadata.LevelOfLogDescriptions {
-			return storage.Copied{}, &metadata.LevelTooLowError{Needs: metadata.LevelOfLogDescriptions, Finalized: m.Level()}
 		}
 		isInSync := slices.Contains(p.ISR, id)
 		q.IsCommitted = !isInSync && canCheckEpochs

@@ -82,9 +82,8 @@ func (r *Rooms) Fullness() (worst control.Fullness) {
 	return worst
 }
 
-// Tend looks after the disk of one log directory until ctx ends. The function mayHold reports whether
-// the reserve may have files.
-func (r *Rooms) Tend(ctx context.Context, dir string, mayHold func() bool, log *slog.Logger, duties *background.TaskStatuses) {
+// Tend looks after the disk of one log directory until ctx ends.
+func (r *Rooms) Tend(ctx context.Context, dir string, log *slog.Logger, duties *background.TaskStatuses) {
 	w, wasFull := r.at(dir), false
 	work := duties.Start(ctx, background.Reserve, dir)
 	tick := time.NewTicker(time.Second)
@@ -93,7 +92,7 @@ func (r *Rooms) Tend(ctx context.Context, dir string, mayHold func() bool, log *
 		all := r.working()
 		if i := slices.IndexFunc(all, func(d *disk.Disk) bool { return d.Dir() == dir }); i >= 0 {
 			w.Resize(all[i].RecordBytes(), r.setReserve.Load())
-			work.Report("", w.Tend(mayHold()))
+			work.Report("", w.Tend())
 			w.keepSamples(all[i])
 			if w.IsFull() {
 				all[i].Relieve()

@@ -86,7 +86,7 @@ func (l *link) add(now time.Time, trip time.Duration) {
 func neighborOf(m *metadata.Image, self wire.BrokerID) *metadata.BrokerInfo {
 	live := m.Live()
 	i := slices.IndexFunc(live, func(b *metadata.BrokerInfo) bool { return b.Broker == self })
-	if i < 0 || len(live) < 2 || m.Level() < metadata.LevelOfVitals {
+	if i < 0 || len(live) < 2 {
 		return nil
 	}
 	return live[(i+1)%len(live)]

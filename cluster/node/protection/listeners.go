@@ -255,7 +255,6 @@ func (s *Security) saslSources() sasl.Sources {
 			Delimiter:        s.opts.Settings[config.GroupsDelimiter],
 			IsAbsenceUnknown: s.deniesUnknownGroups,
 		},
-		CheckGroups: func() error { return checkGroupsLevel(s.opts.Image().Level()) },
 		Warn: func(err error) {
 			s.opts.Log.Warn("authentication of clients needs attention", "error", err)
 		},
@@ -266,18 +265,9 @@ func (s *Security) saslSources() sasl.Sources {
 	return sources
 }
 
-// deniesUnknownGroups is asked at each login, since the finalize of an upgrade can change the answer.
+// deniesUnknownGroups is asked at each login, since the metadata can change the answer.
 func (s *Security) deniesUnknownGroups() bool {
 	return control.Settings{Static: s.opts.Settings}.Bool(s.opts.Image(), config.UnknownGroupsDeny)
-}
-
-// checkGroupsLevel returns an error if the cluster may have brokers that do not know groups. Such a
-// broker would serve a forwarded request without the DENY for a group of its client.
-func checkGroupsLevel(level int16) error {
-	if level >= metadata.LevelOfUserGroups {
-		return nil
-	}
-	return fmt.Errorf("%s is set, and %w", config.GroupsClaim, &metadata.LevelTooLowError{Needs: metadata.LevelOfUserGroups, Finalized: level})
 }
 
 // WithProtection adds the protection to the options of a listener.

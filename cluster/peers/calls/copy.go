@@ -50,8 +50,7 @@ func decodeCopyResponse(b []byte, isDescribed bool) (c copyResponse, err error) 
 
 // CopyRecords returns batches from a replica on another broker. They begin at the start of the
 // range q, and possibly do not reach its end. The field Next of the result is the offset at which
-// the next call has to continue. The call does not count as a fetch of a follower. Every broker
-// knows this call if the level of the metadata is at least [metadata.LevelOfRepairs].
+// the next call has to continue. The call does not count as a fetch of a follower.
 func (c *Client) CopyRecords(ctx context.Context, b *metadata.BrokerInfo, key wire.TopicIDPartition, q storage.Wanted) (storage.Copied, error) {
 	request := describedCopyRequest{copyRequest{Partition: key, From: q.From, UpTo: q.UpTo, CleanedTo: q.CleanedTo}, q.AbortedBelow, q.Described, q.IsCommitted}
 	var batches []byte
@@ -97,8 +96,7 @@ func (c *Client) requestCopy(ctx context.Context, b *metadata.BrokerInfo, reques
 }
 
 // RequestLogCheck makes another broker check its log, because that broker has sent damaged records.
-// The parameter at is the offset at which the damaged records begin. Every broker knows this call
-// if the level of the metadata is at least [metadata.LevelOfRepairs].
+// The parameter at is the offset at which the damaged records begin.
 func (c *Client) RequestLogCheck(ctx context.Context, b *metadata.BrokerInfo, key wire.TopicIDPartition, at wire.Offset) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -64,7 +64,7 @@ func TestCopiedRecordsKeepTheirForm(t *testing.T) {
 	}
 }
 
-// From level 3 on, a request may ask for a description, which comes before the batches.
+// A request may ask for a description, which comes before the batches.
 func TestDescribedRecordsKeepTheirForm(t *testing.T) {
 	request, err := json.Marshal(describedCopyRequest{copyRequest{UpTo: 9}, 4, true, false})
 	if want := `"UpTo":9,"CleanedTo":0,"Skip":0,"AbortedBelow":4,"Described":true}`; err != nil || !strings.HasSuffix(string(request), want) {

@@ -12,8 +12,6 @@ import (
 	"github.com/kraftgo/kraftgo/replication/replica"
 )
 
-// Brokers know the calls for vitals and disks from [metadata.LevelOfVitals] on.
-
 // Meter measures how fast this node is.
 type Meter interface {
 	Vitals() control.Latencies
@@ -51,12 +49,10 @@ func (s *Server) serveVitals(_ context.Context, q latenciesRequest) (control.Lat
 	}
 	v := s.opts.Meter.Vitals()
 	v.Fullness = s.opts.Fullness()
-	if v.Fullness != control.Roomy && s.opts.Metadata.Image().Level() >= metadata.LevelOfFullDirectories {
+	if v.Fullness != control.Roomy {
 		v.Directories = s.opts.FullDirectories()
 	}
-	if s.opts.Metadata.Image().Level() >= metadata.LevelOfBucketAccess {
-		v.Bucket = s.opts.BucketAccess()
-	}
+	v.Bucket = s.opts.BucketAccess()
 	v.HasCaughtUp = s.hasCaughtUp()
 	return v, nil
 }
@@ -65,7 +61,7 @@ func (s *Server) serveVitals(_ context.Context, q latenciesRequest) (control.Lat
 func (s *Server) hasCaughtUp() bool {
 	m, partitions := s.opts.Metadata.Image(), s.opts.Partitions()
 	self := m.BrokerByDirectory(s.opts.Client.opts.Addresses.Self)
-	if partitions == nil || m.Level() < metadata.LevelOfRecalls || !control.ConditionsOf(m, self).Has(condition.Slow) {
+	if partitions == nil || !control.ConditionsOf(m, self).Has(condition.Slow) {
 		return false
 	}
 	return !slices.ContainsFunc(partitions.All(), (*replica.Partition).IsCatchingUp)

@@ -20,8 +20,7 @@ const (
 
 // Measure measures the network between this broker and another one. The result roundTrip is how
 // long a small call takes: the shortest time of several calls. The result bytesPerSecond is how
-// fast a large call is sent. The calls have a connection of their own. Every broker knows these
-// calls if the level of the metadata is at least [metadata.LevelOfMeasurements].
+// fast a large call is sent. The calls have a connection of their own.
 func (c *Client) Measure(ctx context.Context, b *metadata.BrokerInfo) (roundTrip time.Duration, bytesPerSecond float64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()

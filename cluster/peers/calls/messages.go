@@ -97,9 +97,8 @@ type copyRequest struct {
 	Skip      int                   `json:"Skip"`
 }
 
-// describedCopyRequest is a copyRequest with the other fields of [storage.Wanted]. These are set
-// only from metadata.LevelOfLogDescriptions on. If Described is set, the response has a description
-// of the log before the batches.
+// describedCopyRequest is a copyRequest with the other fields of [storage.Wanted]. If Described
+// is set, the response has a description of the log before the batches.
 type describedCopyRequest struct {
 	copyRequest
 	AbortedBelow wire.Offset `json:"AbortedBelow,omitempty"`
@@ -122,10 +121,9 @@ type quorumView struct {
 	Leader wire.UUID `json:"Leader"`
 	// Members are the members of the quorum in the raft log of the broker. The list is empty if the
 	// broker was never a member.
-	Members []quorum.Member `json:"Members"`
-	// These two are set from metadata.LevelOfBrokerNotes on; see [QuorumReport].
-	LogEnd    wire.Index `json:"LogEnd,omitempty"`
-	MaxVoters int        `json:"MaxVoters,omitempty"`
+	Members   []quorum.Member `json:"Members"`
+	LogEnd    wire.Index      `json:"LogEnd,omitempty"`
+	MaxVoters int             `json:"MaxVoters,omitempty"`
 }
 
 // serveJSON serves a call whose request and response are JSON.

@@ -21,7 +21,6 @@ type reachRequest struct {
 
 // Reach has the caller, which may be this broker, call the internal address of the target. It returns
 // why that call has failed, or "" if it has succeeded. An error means that the caller has not answered.
-// Brokers know this call from [metadata.LevelOfBrokerNotes] on.
 func (c *Client) Reach(ctx context.Context, caller, target *metadata.BrokerInfo, timeout time.Duration) (failure string, err error) {
 	err = c.callBroker(ctx, caller, callReach, reachRequest{Target{target.Directory, target.Internal}, timeout.Milliseconds()}, &failure)
 	return failure, err
@@ -80,10 +79,9 @@ func (c *Client) callOn(ctx context.Context, t Target, l lane, m rpc.Method, bod
 
 // QuorumReport is what a broker knows of the quorum.
 type QuorumReport struct {
-	Index   wire.Index // of the newest metadata that has taken effect on the broker
-	Leader  wire.UUID  // the raft leader, if the broker is it or has just heard from it; else zero
-	Members []quorum.Member
-	// These two are 0 below [metadata.LevelOfBrokerNotes].
+	Index     wire.Index // of the newest metadata that has taken effect on the broker
+	Leader    wire.UUID  // the raft leader, if the broker is it or has just heard from it; else zero
+	Members   []quorum.Member
 	LogEnd    wire.Index // of the broker's raft log
 	MaxVoters int        // the broker's cluster.voters
 }

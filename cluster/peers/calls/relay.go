@@ -14,10 +14,8 @@ type relayRequest struct {
 	frame         []byte // the request as the client has sent it
 }
 
-// encode returns the message. Brokers of the first release, whose [metadata.MaxLevel] is 1, write
-// and read only the fields before the principal. The groups are at the end, if the caller has any list
-// of them. That is only so from [metadata.LevelOfUserGroups] on. Unknown groups are an empty list and
-// a further byte, from [metadata.LevelOfUnknownGroups] on.
+// encode returns the message. The groups are at the end, if the caller has any list of them.
+// Unknown groups are an empty list and a further byte.
 func (q relayRequest) encode() []byte {
 	b := wire.AppendString(wire.AppendUUID(nil, q.id), q.caller.Listener, true)
 	b = wire.AppendString(b, q.clientAddress, true)
@@ -38,15 +36,11 @@ func (q relayRequest) encode() []byte {
 	return b
 }
 
-// decodeRelay decodes a message. If it ends before the principal, the caller has no principal.
-// Where ACLs are enforced, such a caller is allowed nothing.
 func decodeRelay(b []byte) (q relayRequest, err error) {
 	r := wire.NewReader(b)
 	q.id, q.caller.Listener, q.clientAddress, q.frame = r.UUID(), r.String(true), r.String(true), r.Bytes(true)
-	if r.Err() == nil && r.Remaining() > 0 {
-		q.caller.Principal = auth.Principal{Type: r.String(true), Name: r.String(true)}
-		q.caller.Mechanism, q.caller.UsesDelegationToken = r.String(true), r.Bool()
-	}
+	q.caller.Principal = auth.Principal{Type: r.String(true), Name: r.String(true)}
+	q.caller.Mechanism, q.caller.UsesDelegationToken = r.String(true), r.Bool()
 	if r.Err() == nil && r.Remaining() > 0 {
 		var names []string
 		for n := r.ArrayLength(true, false, 1); n > 0 && r.Err() == nil; n-- {

@@ -1,17 +1,14 @@
 package calls
 
 import (
-	"bytes"
 	"reflect"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/metadata"
-	"github.com/kraftgo/kraftgo/wire"
 )
 
 // A relayed request ends with the principal of the caller, and with how the caller has logged in.
-// Brokers of the first release write and read only the part before the principal.
 func TestRelayedRequestsHaveTheirCaller(t *testing.T) {
 	want := relayRequest{
 		id: metadata.RequestID{1, 2}, clientAddress: "10.0.0.1:4711", frame: []byte("request"),
@@ -20,15 +17,6 @@ func TestRelayedRequestsHaveTheirCaller(t *testing.T) {
 	message := want.encode()
 	if got, err := decodeRelay(message); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("decoded %+v, error %v; want %+v", got, err, want)
-	}
-	firstRelease := wire.AppendString(wire.AppendUUID(nil, want.id), want.caller.Listener, true)
-	firstRelease = wire.AppendBytes(wire.AppendString(firstRelease, want.clientAddress, true), want.frame, true)
-	if !bytes.HasPrefix(message, firstRelease) {
-		t.Errorf("the message is %x; want it to begin with the message of the first release, which is %x", message, firstRelease)
-	}
-	want.caller = auth.Caller{Listener: "SASL"}
-	if got, err := decodeRelay(firstRelease); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("a message of the first release: decoded %+v, error %v; want %+v", got, err, want)
 	}
 	if _, err := decodeRelay(message[:len(message)-1]); err == nil {
 		t.Error("a message without its last byte was decoded; want an error")

@@ -3,7 +3,6 @@ package calls
 import (
 	"encoding/hex"
 	"fmt"
-	"maps"
 	"reflect"
 	"testing"
 
@@ -20,7 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
-// The folders in testdata have messages as the release with that commit writes them. They never change.
+// The folder in testdata has the messages of the previous release, which has that commit. They never change.
 
 func TestReleasedJSONMessagesKeepTheirFields(t *testing.T) {
 	messages := []golden.Message{{Name: "described copy question", Value: &describedCopyRequest{}}, {Name: "load answer", Value: &control.LoadReport{}}}
@@ -62,12 +61,7 @@ func TestReleasedBinaryMessagesKeepTheirForm(t *testing.T) {
 	transferring := &metadata.PartitionRecord{Topic: partition.Topic, Replicas: []wire.BrokerID{2, 1}, ISR: one, Leader: 1, Transfer: metadata.TransferTo(2)}
 	transfer := &metadata.PartitionChange{Topic: partition.Topic, ISR: one, Leader: 1, Transfer: metadata.TransferTo(2)}
 	decodeRecord := func(b []byte) (any, error) { return metadata.ReadRecord(new(wire.NewReader(b))) }
-	released := golden.Read(t, "testdata/8dde799b/binary.golden")
-	maps.Copy(released, golden.Read(t, "testdata/e38bbaaf/binary.golden")) // those that level 3 has added
-	maps.Copy(released, golden.Read(t, "testdata/7bf3ce27/binary.golden")) // and level 4
-	maps.Copy(released, golden.Read(t, "testdata/85f1d47a/binary.golden")) // and level 5
-	maps.Copy(released, golden.Read(t, "testdata/b26fbecf/binary.golden")) // and level 6
-	maps.Copy(released, golden.Read(t, "testdata/39f53315/binary.golden")) // and level 7
+	released := golden.Read(t, "testdata/39f53315/binary.golden")
 	for _, m := range []struct {
 		name    string
 		written []byte

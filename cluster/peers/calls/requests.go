@@ -104,7 +104,7 @@ func (c *Client) ReplicaStates(ctx context.Context, b *metadata.BrokerInfo, list
 }
 
 // Load returns a broker's report for the balancer, when the metadata up to an index has taken effect
-// there. Brokers know this call from [metadata.LevelOfBalancer] on.
+// there.
 func (c *Client) Load(ctx context.Context, b *metadata.BrokerInfo, index wire.Index) (r control.LoadReport, err error) {
 	err = c.callBroker(ctx, b, callLoad, index, &r)
 	return r, err
@@ -116,8 +116,7 @@ func (c *Client) AwaitMetadata(ctx context.Context, b *metadata.BrokerInfo, inde
 	return c.callBroker(ctx, b, callAwaitMetadata, index, &applied)
 }
 
-// MetadataIndex returns the index of the newest metadata on which a broker may have acted. Brokers of
-// every level know the call. Those of release 0.3 and before leave out a change that is just taking effect.
+// MetadataIndex returns the index of the newest metadata on which a broker may have acted.
 func (c *Client) MetadataIndex(ctx context.Context, b *metadata.BrokerInfo) (index wire.Index, err error) {
 	err = c.callBroker(ctx, b, callAwaitMetadata, wire.Index(0), &index)
 	return index, err

@@ -64,7 +64,6 @@ func (s *Server) serveRequest(ctx context.Context, r message.Request, version in
 }
 
 // Mirror sends a request of package mirror to a broker, which may be this one, and returns the response.
-// Brokers know this call from [metadata.LevelOfMirrors] on.
 func (c *Client) Mirror(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error) {
 	if b.Directory == c.opts.Addresses.Self {
 		return c.local.opts.Mirror(ctx, request)
@@ -77,7 +76,6 @@ func (c *Client) Mirror(ctx context.Context, b *metadata.BrokerInfo, request []b
 }
 
 // Backup sends a request of package backup to a broker, which may be this one, and returns the response.
-// Brokers know this call from [metadata.LevelOfBackups] on.
 func (c *Client) Backup(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error) {
 	if b.Directory == c.opts.Addresses.Self {
 		return c.local.opts.Backup(ctx, request)
@@ -89,8 +87,7 @@ func (c *Client) Backup(ctx context.Context, b *metadata.BrokerInfo, request []b
 	return connection.Call(ctx, callBackup, request)
 }
 
-// Registry sends a request of package registry to another broker, and returns the response. Brokers know this
-// call from [metadata.LevelOfSchemas] on.
+// Registry sends a request of package registry to another broker, and returns the response.
 func (c *Client) Registry(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error) {
 	connection, err := c.connectionTo(connectionKey{Target: Target{b.Directory, b.Internal}, apiKey: message.KeyDescribeCluster})
 	if err != nil {
@@ -99,14 +96,12 @@ func (c *Client) Registry(ctx context.Context, b *metadata.BrokerInfo, request [
 	return connection.Call(ctx, callRegistry, request)
 }
 
-// ReserveSchemaIDs returns the first id of a new block, which lies above an id. The controller knows this call from
-// [metadata.LevelOfSchemas] on.
+// ReserveSchemaIDs returns the first id of a new block, which lies above an id.
 func (c *Client) ReserveSchemaIDs(ctx context.Context, above int32) (int32, error) {
 	return callControllerJSON[int32, int32](ctx, c, callSchemaIDs, above)
 }
 
-// Shares sends a request of package shares to another broker, and returns the response. Brokers know this
-// call from [metadata.LevelOfShareGroups] on.
+// Shares sends a request of package shares to another broker, and returns the response.
 func (c *Client) Shares(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error) {
 	connection, err := c.connectionTo(connectionKey{Target: Target{b.Directory, b.Internal}, apiKey: message.KeyShareFetch})
 	if err != nil {

@@ -320,12 +320,9 @@ func (s *Server) serveQuorum(context.Context, struct{}) (quorumView, error) {
 	if err != nil {
 		return quorumView{}, err
 	}
-	view := quorumView{Index: s.opts.Metadata.Published(), Members: status.Members}
+	view := quorumView{Index: s.opts.Metadata.Published(), Members: status.Members, LogEnd: status.LastIndex, MaxVoters: s.opts.MaxVoters}
 	if s.quorum.ReceivesLog(maxLeaderSilence) {
 		view.Leader = status.Leader
-	}
-	if s.opts.Metadata.Image().Level() >= metadata.LevelOfBrokerNotes {
-		view.LogEnd, view.MaxVoters = status.LastIndex, s.opts.MaxVoters
 	}
 	return view, nil
 }

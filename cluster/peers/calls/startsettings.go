@@ -7,8 +7,7 @@ import (
 	"github.com/kraftgo/kraftgo/wire"
 )
 
-// NoteStartSettings calls [lifecycle.Controller.NoteStartSettings]. The controller knows this call
-// from metadata.LevelOfKeptSettings on.
+// NoteStartSettings calls [lifecycle.Controller.NoteStartSettings].
 func (c *Client) NoteStartSettings(ctx context.Context, r lifecycle.StartSettingsRequest) (wire.Index, error) {
 	return callControllerJSON[lifecycle.StartSettingsRequest, wire.Index](ctx, c, callStartSettings, r)
 }

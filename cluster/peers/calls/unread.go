@@ -15,8 +15,7 @@ const maxOffsets = 10_000
 
 // Unread asks a broker what is left to read after each of the offsets. For each offset, it returns
 // one result, which is for a consumer that continues there. The results are in the order of the
-// offsets. Only the leader of a partition knows what is left to read: see [replica.Unread]. Every
-// broker knows this call if the level of the metadata is at least [metadata.LevelOfLag].
+// offsets. Only the leader of a partition knows what is left to read: see [replica.Unread].
 func (c *Client) Unread(ctx context.Context, b *metadata.BrokerInfo, offsets []replica.PartitionOffset) ([]replica.Unread, error) {
 	r, err := c.connectionTo(connectionKey{Target: Target{b.Directory, b.Internal}, longCalls: true})
 	if err != nil {

@@ -29,7 +29,7 @@ func NewConnectionLimits() *ConnectionLimits { return &ConnectionLimits{NewMeter
 // Admit returns for how long a new connection from an address has to wait. If ok is false, the
 // connection is to be closed after this time, because too many others wait before it.
 func (a *ConnectionLimits) Admit(m *metadata.Image, now time.Time, address string) (wait time.Duration, ok bool) {
-	if !InForce(m) {
+	if m.QuotaCount() == 0 {
 		return 0, true
 	}
 	limit, ok := ResolveAddressLimit(m, ConnectionRate, address)

@@ -10,7 +10,7 @@ import (
 func addressImage(t *testing.T, quotas ...*metadata.QuotaRecord) *metadata.Image {
 	t.Helper()
 	s := metadata.NewState()
-	records := []metadata.Record{&metadata.Cluster{ID: "c"}, &metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfClientIdentities}}
+	records := []metadata.Record{&metadata.Cluster{ID: "c"}}
 	for _, q := range quotas {
 		records = append(records, q)
 	}

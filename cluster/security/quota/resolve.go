@@ -11,15 +11,6 @@ const (
 	ConnectionRate     = "connection_creation_rate" // new connections a second, of an address
 )
 
-// InForce returns true if there are quotas and the brokers enforce them. Brokers of an older
-// release store quotas without enforcing them. Some clients may always have exceeded theirs, and
-// must not be slowed down in the middle of an upgrade. So the brokers enforce quotas only after an
-// operator has finalized the upgrade. The metadata then has at least the level
-// metadata.LevelOfClientIdentities.
-func InForce(m *metadata.Image) bool {
-	return m.QuotaCount() > 0 && m.Level() >= metadata.LevelOfClientIdentities
-}
-
 // Limit is the quota that has effect for a client, and the clients that share it.
 type Limit struct {
 	Rate float64

@@ -14,9 +14,8 @@ import (
 
 // bearer is the OAUTHBEARER mechanism (RFC 7628).
 type bearer struct {
-	check       *tokenCheck
-	keys        *keySet      // the issuer's public keys; nil: tokens are not signed
-	checkGroups func() error // see [Sources.CheckGroups]
+	check *tokenCheck
+	keys  *keySet // the issuer's public keys; nil: tokens are not signed
 }
 
 // The names of Kafka's classes that check tokens. The default here is signedHandler, which checks
@@ -48,7 +47,7 @@ func newBearer(settings Settings, sources Sources) (*bearer, error) {
 			return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 		}
 		check.groupsClaim = sources.GroupsClaim
-		return &bearer{check: check, checkGroups: sources.CheckGroups}, nil
+		return &bearer{check: check}, nil
 	case class != "" && !isClass(class, signedHandler):
 		return nil, fmt.Errorf("sasl.server.callback.handler.class=%s: want %s", class, signedHandler)
 	}
@@ -68,7 +67,7 @@ func newBearer(settings Settings, sources Sources) (*bearer, error) {
 		return nil, err
 	}
 	check.findKeys, check.groupsClaim = keys.findKeys, sources.GroupsClaim
-	return &bearer{check: check, keys: keys, checkGroups: sources.CheckGroups}, nil
+	return &bearer{check: check, keys: keys}, nil
 }
 
 // durationSetting returns the duration to which a setting is set. The value of the setting is a
@@ -117,11 +116,6 @@ func (b *bearer) authenticate(message []byte) ([]byte, step, *Identity, *Error) 
 	id, refusal := b.check.verify(token)
 	if refusal != nil {
 		return b.refuse(refusal)
-	}
-	if id.Groups != nil {
-		if err := b.checkGroups(); err != nil {
-			return b.refuse(invalidToken(err.Error()))
-		}
 	}
 	subject := id.Principal.Name
 	if authorizationID != "" && authorizationID != subject {

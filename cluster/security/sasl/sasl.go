@@ -122,9 +122,6 @@ type Sources struct {
 	Secret []byte
 	// GroupsClaim is the claim of a JWT that has the groups of its user.
 	GroupsClaim GroupsClaim
-	// CheckGroups returns why the cluster cannot apply ACLs to groups now. With a GroupsClaim, every
-	// JWT is refused then. Nil: it always can.
-	CheckGroups func() error
 	// Now returns the current time. It decides whether a token has expired. Nil: time.Now.
 	Now func() time.Time
 	// Warn is called with errors that do not end the mechanism. For example, the keys of a token
@@ -238,9 +235,6 @@ type Settings func(name string) string
 func New(mechanism string, settings Settings, sources Sources) (Mechanism, error) {
 	if sources.Now == nil {
 		sources.Now = time.Now
-	}
-	if sources.CheckGroups == nil {
-		sources.CheckGroups = func() error { return nil }
 	}
 	if sources.Warn == nil {
 		sources.Warn = func(error) {}

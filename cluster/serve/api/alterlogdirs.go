@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/listen"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -45,8 +44,6 @@ func (b *Broker) alterLogDir(dir, topic string, index wire.Partition) wire.Error
 		return wire.ErrLogDirNotFound
 	case states[at].Err != nil:
 		return wire.ErrKafkaStorageError
-	case at > 0 && b.Controller.Image().Level() < metadata.LevelOfDirectories:
-		return wire.ErrLogDirNotFound // below this level, all replicas are in the first directory
 	}
 	_, code := b.findPartition(topic, wire.TopicID{}, false, index)
 	if code != wire.ErrNone && code != wire.ErrNotLeaderOrFollower {

@@ -3,7 +3,6 @@ package api
 import (
 	"errors"
 	"flag"
-	"log/slog"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
@@ -62,7 +61,7 @@ func EnforcesACLs(s control.Settings) bool {
 
 // NewAuthorizer returns the authorizer, or nil if the settings do not turn it on. It returns an
 // error if super.users is not valid, or if no client could change the ACLs once they are enforced.
-func NewAuthorizer(s control.Settings, image *metadata.Image, log *slog.Logger, audit *AuditLog) (*Authorizer, error) {
+func NewAuthorizer(s control.Settings, image *metadata.Image, audit *AuditLog) (*Authorizer, error) {
 	if !EnforcesACLs(s) {
 		return nil, nil
 	}
@@ -75,9 +74,6 @@ func NewAuthorizer(s control.Settings, image *metadata.Image, log *slog.Logger, 
 	if len(users) == 0 && !anyClientMayAlter && !hasACLToAlter(image) {
 		return nil, errors.New("ACLs are to be enforced, but there is no super user and no ACL that lets a client change ACLs. Start the node with --set super.users=User:NAME. " +
 			"Or let a user change ACLs before they are enforced: start the node with --set cluster.acls=stored, and run 'kraftgo acl grant NAME alter cluster'")
-	}
-	if image.Level() > 0 && image.Level() < metadata.LevelOfClientIdentities {
-		log.Warn("ACLs are not enforced yet. When all brokers run this version, 'kraftgo cluster upgrade finalize' makes them enforce ACLs", metadata.VersionFeature, image.Level(), "needed", metadata.LevelOfClientIdentities)
 	}
 	return &Authorizer{rules: rules, denials: denialLog{log: audit.loggerFor(eventDenials)}}, nil
 }
@@ -94,16 +90,12 @@ func hasACLToAlter(image *metadata.Image) bool {
 }
 
 // imageWithACLs returns the metadata whose ACLs are enforced. It returns nil if no ACLs are
-// enforced, and everything is allowed. Below LevelOfClientIdentities, some brokers may relay
-// requests without saying which client sent them. So no ACL is enforced below that level.
+// enforced, and everything is allowed.
 func (b *Broker) imageWithACLs() *metadata.Image {
 	if b.Authorizer == nil {
 		return nil
 	}
-	if image := b.Controller.Image(); image.Level() >= metadata.LevelOfClientIdentities {
-		return image
-	}
-	return nil
+	return b.Controller.Image()
 }
 
 // hasAvoidableDeny returns the value of [config.AvoidableDeny].

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"bytes"
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -49,8 +47,7 @@ func imageWith(t *testing.T, records ...metadata.Record) *metadata.Image {
 
 // NewAuthorizer returns an error if no client could change the enforced ACLs, or if a super user is
 // not a principal. The node then does not start. If the settings do not ask for an authorizer,
-// there is none. In a cluster below LevelOfClientIdentities there is one, and a log line says that
-// it does not enforce ACLs yet.
+// there is none.
 func TestNewAuthorizer(t *testing.T) {
 	// clusterACL returns an ACL of alice for the cluster.
 	clusterACL := func(op auth.Operation, permission int8) *metadata.ACL {
@@ -59,12 +56,11 @@ func TestNewAuthorizer(t *testing.T) {
 			Principal: "User:alice", Host: "*", Operation: int8(op), Permission: permission,
 		}
 	}
-	level := func(n int16) *metadata.Feature { return &metadata.Feature{Name: metadata.VersionFeature, Level: n} }
 	for name, c := range map[string]struct {
-		settings         map[string]string
-		records          []metadata.Record
-		wantAuthorizer   bool
-		wantErr, wantLog string // parts of the error and of the log line; "": none
+		settings       map[string]string
+		records        []metadata.Record
+		wantAuthorizer bool
+		wantErr        string // a part of the error; "": none
 	}{
 		"authorizer is off":                                                {settings: map[string]string{"super.users": "User:a"}},
 		"ACLs are only stored":                                             {settings: map[string]string{"cluster.acls": "stored"}},
@@ -79,16 +75,10 @@ func TestNewAuthorizer(t *testing.T) {
 		"an ACL for all operations":                                        {settings: map[string]string{"cluster.acls": "enforced"}, records: []metadata.Record{clusterACL(auth.OpAll, auth.PermissionAllow)}, wantAuthorizer: true},
 		"an ACL that denies":                                               {settings: map[string]string{"cluster.acls": "enforced"}, records: []metadata.Record{clusterACL(auth.Alter, auth.PermissionDeny)}, wantErr: "super.users"},
 		"an ACL to describe only":                                          {settings: map[string]string{"cluster.acls": "enforced"}, records: []metadata.Record{clusterACL(auth.Describe, auth.PermissionAllow)}, wantErr: "super.users"},
-		"a cluster of level 1":                                             {settings: map[string]string{"cluster.acls": "enforced", "super.users": "User:a"}, records: []metadata.Record{level(1)}, wantAuthorizer: true, wantLog: "kraftgo cluster upgrade finalize"},
-		"a cluster of level 2":                                             {settings: map[string]string{"cluster.acls": "enforced", "super.users": "User:a"}, records: []metadata.Record{level(2)}, wantAuthorizer: true},
 	} {
-		var log bytes.Buffer
-		a, err := NewAuthorizer(control.Settings{Static: c.settings}, imageWith(t, c.records...), slog.New(slog.NewTextHandler(&log, nil)), &AuditLog{})
+		a, err := NewAuthorizer(control.Settings{Static: c.settings}, imageWith(t, c.records...), &AuditLog{})
 		if (a != nil) != c.wantAuthorizer || (err != nil) != (c.wantErr != "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
 			t.Errorf("%s: has an authorizer: %v, error %v; want %v, and an error with %q (\"\": no error)", name, a != nil, err, c.wantAuthorizer, c.wantErr)
-		}
-		if (log.Len() > 0) != (c.wantLog != "") || !strings.Contains(log.String(), c.wantLog) {
-			t.Errorf("%s: logged %q, want a line with %q (\"\": no line)", name, log.String(), c.wantLog)
 		}
 	}
 }

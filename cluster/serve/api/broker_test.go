@@ -180,12 +180,11 @@ func (b *testBroker) create(names ...string) {
 }
 
 // enforceACLs turns the authorizer on. The authorizer denies every operation on the topics in the
-// parameter denied, and allows everything else. The metadata gets the level
-// LevelOfClientIdentities, since brokers enforce no ACLs below that level.
+// parameter denied, and allows everything else.
 func (b *testBroker) enforceACLs(denied ...string) {
 	b.t.Helper()
 	b.Authorizer = &Authorizer{rules: auth.Rules{AllowIfNoACL: true}, denials: denialLog{log: b.Log}}
-	records := []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfClientIdentities}}
+	var records []metadata.Record
 	for _, topic := range denied {
 		records = append(records, &metadata.ACL{
 			ResourceType: int8(auth.Topic), ResourceName: topic, PatternType: metadata.PatternLiteral,

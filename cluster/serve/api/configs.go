@@ -244,9 +244,8 @@ func (b *Broker) describeBroker(image *metadata.Image, name string, wanted func(
 	}
 	for _, k := range config.All(config.Broker) {
 		values := b.Settings.ReportedValues(image, k)
-		isReadOnly := k.Dynamic == config.ReadOnly
 		if wanted(k.Name) && (!k.Internal || values[0].Source != control.SourceDefault) {
-			out = append(out, describedConfig(k, values, isReadOnly, synonyms, docs))
+			out = append(out, describedConfig(k, values, k.Dynamic == config.ReadOnly, synonyms, docs))
 		}
 	}
 	return out, nil

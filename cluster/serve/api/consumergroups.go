@@ -7,7 +7,6 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/groups/consumer"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -16,8 +15,6 @@ import (
 // whyNoConsumerGroups returns why the protocol of KIP-848 is off, or nil if it is on.
 func (b *Broker) whyNoConsumerGroups() *string {
 	switch image := b.Controller.Image(); {
-	case image.Level() < metadata.LevelOfConsumerGroups:
-		return new("Use group.protocol=classic: " + (&metadata.LevelTooLowError{Needs: metadata.LevelOfConsumerGroups, Finalized: image.Level()}).Error())
 	case image.Features()[control.GroupVersion] < 1:
 		return new("Use group.protocol=classic: the feature group.version is 0")
 	case !b.settingsIn(image).Groups.Consumers.IsOffered:
@@ -65,11 +62,6 @@ var consumerGroupDescribeHandler = handleAsync(message.KeyConsumerGroupDescribe,
 			out = append(out, group{GroupID: id, ErrorCode: code, ErrorMessage: text, AuthorizedOperations: operationsOmitted})
 		}
 		return out
-	}
-	// Tools then send DescribeGroups. If the protocol was only turned off, such groups may still exist.
-	if b.Controller.Image().Level() < metadata.LevelOfConsumerGroups {
-		r.Reply(&message.ConsumerGroupDescribeResponse{Groups: refused(m.GroupIDs, wire.ErrUnsupportedVersion, nil)})
-		return
 	}
 	var denied []string
 	m.GroupIDs, denied = b.allowedGroups(r, auth.Describe, m.GroupIDs)

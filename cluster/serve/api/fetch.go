@@ -33,7 +33,7 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 	f := &fetch{broker: b, request: r, version: r.Header.Version, readCommitted: m.IsolationLevel == 1, follower: wire.NoBroker}
 	sessions := b.Sessions
 	if connection, ok := r.Transport().(interface{ PeerBroker() wire.BrokerID }); ok { // from another broker
-		f.follower, f.followerEpoch, f.describesLogs = connection.PeerBroker(), m.ReplicaState.ReplicaEpoch, m.DescribeLogs
+		f.follower, f.followerEpoch = connection.PeerBroker(), m.ReplicaState.ReplicaEpoch
 		sessions = b.Followers.Sessions
 		if m.SessionEpoch == 0 {
 			b.Followers.dropIdleSessions()
@@ -172,11 +172,10 @@ type fetch struct {
 	// or a follower fetches.
 	topicCodes map[fetchedTopic]wire.ErrorCode
 
-	// describesLogs is true if a follower wants descriptions of the logs. descriptions has those of
-	// all results, encoded, and description is the one that was read last.
-	describesLogs bool
-	descriptions  []byte
-	description   logcopy.Description
+	// descriptions has the descriptions of the logs for all results of a follower, encoded, and
+	// description is the one that was read last.
+	descriptions []byte
+	description  logcopy.Description
 
 	results        []fetched // by target
 	bytes          int       // of records in results
@@ -323,7 +322,7 @@ func (f *fetch) noteFollower(o *fetched, t *replica.FetchTarget) {
 				o.slice.Release()
 			}
 			*o = fetched{partition: o.partition, code: code, highWatermark: -1, lastStable: -1, logStart: -1, preferredReplica: wire.NoBroker}
-		} else if f.describesLogs {
+		} else {
 			o.partition.FollowerCompacted(f.follower, f.followerEpoch, t.LeaderEpoch, logcopy.Compaction{CleanedTo: t.CleanedTo, RemovedBelow: t.RemovedBelow})
 		}
 	}
@@ -431,23 +430,20 @@ func (f *fetch) compareEpochs(log *storage.Log, t *replica.FetchTarget) logcopy.
 // readRecords reads the batches of a target. It adds to o what must fit these batches: the aborted
 // transactions for a read_committed consumer, and the description of the log for a follower.
 func (f *fetch) readRecords(o *fetched, t *replica.FetchTarget, maxBytes int, limit wire.Offset, minOneBatch bool) (slice storage.Slice, code wire.ErrorCode, err error) {
-	switch log := o.partition.Log(); {
-	case f.describesLogs:
-		slice, code, err = storage.Source{Log: log}.Read(t.Offset, maxBytes, limit, minOneBatch, &f.description)
-		live := storage.Source{Log: log}.LiveProducers(t.Offset)
-		if live != nil && f.broker.Controller.Image().Level() >= metadata.LevelOfLiveProducers {
-			f.description.Producers = live
-		}
-		// Without records, a follower needs the description only to learn a higher RemovedBelow.
-		if removed := f.description.RemovedBelow; err == nil && code == wire.ErrNone && (slice.Len() > 0 || removed > t.RemovedBelow && removed <= t.Offset) {
-			start := len(f.descriptions)
-			f.descriptions = f.description.AppendTo(slices.Grow(f.descriptions, 64))
-			o.description = f.descriptions[start:]
-		}
-	case f.follower == wire.NoBroker:
+	if f.follower == wire.NoBroker {
 		return f.readForConsumer(o, storage.Request{From: t.Offset, UpTo: limit, MaxBytes: maxBytes, MinOneBatch: minOneBatch, IsCommitted: f.readCommitted})
-	default:
-		slice, code, err = log.Read(t.Offset, maxBytes, limit, minOneBatch)
+	}
+	log := o.partition.Log()
+	slice, code, err = storage.Source{Log: log}.Read(t.Offset, maxBytes, limit, minOneBatch, &f.description)
+	live := storage.Source{Log: log}.LiveProducers(t.Offset)
+	if live != nil {
+		f.description.Producers = live
+	}
+	// Without records, a follower needs the description only to learn a higher RemovedBelow.
+	if removed := f.description.RemovedBelow; err == nil && code == wire.ErrNone && (slice.Len() > 0 || removed > t.RemovedBelow && removed <= t.Offset) {
+		start := len(f.descriptions)
+		f.descriptions = f.description.AppendTo(slices.Grow(f.descriptions, 64))
+		o.description = f.descriptions[start:]
 	}
 	return slice, code, err
 }

@@ -10,10 +10,8 @@ import (
 // change wakes all parked targets of the session. Quotas, throttles and tiers are not here: they concern only
 // records, and a parked target has none to get.
 type readConditions struct {
-	client        replica.SessionClient
-	version       int16
-	describesLogs bool
-	level         int16 // of the metadata
+	client  replica.SessionClient
+	version int16
 	// isLeadershipDoubtful is true for a consumer's fetch if the metadata of this broker may be too
 	// old to serve it: other brokers may lead the requested partitions by now. See
 	// [Broker.MayServeReads].
@@ -33,7 +31,7 @@ func (f *fetch) checkConditions() (areSame bool) {
 	image := b.Controller.Image()
 	f.conditions = readConditions{
 		client:  replica.SessionClient{Follower: f.follower, BrokerEpoch: f.followerEpoch, ReadsCommitted: f.readCommitted},
-		version: f.version, describesLogs: f.describesLogs, level: image.Level(), isLeadershipDoubtful: isConsumer && !b.MayServeReads(),
+		version: f.version, isLeadershipDoubtful: isConsumer && !b.MayServeReads(),
 	}
 	if c := &f.conditions; isConsumer && (b.Authorizer != nil || f.rack != "") {
 		c.rack, c.isAlive, c.caller, c.metadata = f.rack, f.rack != "" && b.Alive(), f.request.Caller(), image.Index()

@@ -82,7 +82,6 @@ func newParkingWorld(t *testing.T, seed uint64) *parkingWorld {
 func (w *parkingWorld) newBroker() *testBroker {
 	env := replica.NewSingleBrokerEnv(testBrokerID)
 	env.Eligible = func(wire.BrokerID, wire.BrokerEpoch) bool { return !w.areIneligible.Load() }
-	env.DescribesLogs = func() bool { return true }
 	b := newUnservedBroker(w.t, replica.Options{Env: *env, Alter: func(ctx context.Context, _ []replica.Alteration) ([]replica.AlterationResult, error) {
 		<-ctx.Done() // events settle the proposals
 		return nil, ctx.Err()
@@ -114,7 +113,7 @@ func (w *parkingWorld) onPartition(topic string, f func(*replica.Partition)) {
 
 func (w *parkingWorld) settings(topic string) (s replica.TopicSettings) {
 	s.Request.Durability = w.durability[topic]
-	s.Log = storage.Options{KeepOld: true, SharedRemoval: true, Compaction: &storage.Compaction{MinLag: 1000 * time.Hour, MaxLag: 1000 * time.Hour}}
+	s.Log = storage.Options{KeepOld: true, Compaction: &storage.Compaction{MinLag: 1000 * time.Hour, MaxLag: 1000 * time.Hour}}
 	return s
 }
 

@@ -61,9 +61,6 @@ func (b *Broker) findCoordinator(r *listen.Request, keyType int8, key string, ma
 	}
 	topic := control.OffsetsTopic
 	if keyType == coordinatorTransaction {
-		if why := b.transactionsRefusal(); why != "" {
-			return refuse(wire.ErrInvalidRequest, why)
-		}
 		topic = control.TransactionTopic
 	}
 	image := b.Controller.Image()

@@ -18,10 +18,6 @@ var initProducerIDHandler = handle(message.KeyInitProducerID, func(b *Broker, r 
 		return fail(wire.ErrClusterAuthorizationFailed)
 	case m.TransactionalID != nil && *m.TransactionalID == "":
 		return fail(wire.ErrInvalidRequest)
-	case m.TransactionalID != nil && b.transactionsRefusal() != "":
-		// The response has no field for the reason. But after this error clients send
-		// FindCoordinator, whose response has it.
-		return fail(wire.ErrCoordinatorNotAvailable)
 	case m.TransactionalID != nil:
 		admit := func() bool { return b.admitTransactionalID(r, *m.TransactionalID) }
 		b.Transactions.InitProducerIDIf(admit, r.Header.Version, m, func(a *message.InitProducerIDResponse) { r.Reply(a) })

@@ -9,28 +9,17 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/groups/sharegroup"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
-// whyLevelLacksShareGroups returns why no share group can exist, or nil. If the feature was only turned off,
-// such groups may still exist, and can be described and deleted.
-func (b *Broker) whyLevelLacksShareGroups() *string {
-	if level := b.Controller.Image().Level(); level < metadata.LevelOfShareGroups {
-		return new("There are no share groups: " + (&metadata.LevelTooLowError{Needs: metadata.LevelOfShareGroups, Finalized: level}).Error())
-	}
-	return nil
-}
-
 // whyNoShareGroups returns why share groups are off, or nil if they are on.
 func (b *Broker) whyNoShareGroups() *string {
-	why := b.whyLevelLacksShareGroups()
-	if why == nil && b.Controller.Image().Features()[control.ShareVersion] < 1 {
+	if b.Controller.Image().Features()[control.ShareVersion] < 1 {
 		return new("Share groups are off: the feature share.version is 0. Raise it to 2.")
 	}
-	return why
+	return nil
 }
 
 var shareGroupHeartbeatHandler = handleAsync(message.KeyShareGroupHeartbeat, func(b *Broker, r *listen.Request, m *message.ShareGroupHeartbeatRequest) {
@@ -65,10 +54,6 @@ var shareGroupDescribeHandler = handleAsync(message.KeyShareGroupDescribe, func(
 			out = append(out, group{GroupID: id, ErrorCode: code, ErrorMessage: text, AuthorizedOperations: operationsOmitted})
 		}
 		return out
-	}
-	if why := b.whyLevelLacksShareGroups(); why != nil {
-		r.Reply(&message.ShareGroupDescribeResponse{Groups: refused(m.GroupIDs, wire.ErrUnsupportedVersion, why)})
-		return
 	}
 	var denied []string
 	m.GroupIDs, denied = b.allowedGroups(r, auth.Describe, m.GroupIDs)

@@ -37,10 +37,7 @@ var describeShareGroupOffsetsHandler = handle(message.KeyDescribeShareGroupOffse
 	for i, g := range m.Groups {
 		out := &a.Groups[i]
 		out.GroupID, states[i].Group = g.GroupID, g.GroupID
-		if out.ErrorMessage = b.whyLevelLacksShareGroups(); out.ErrorMessage != nil {
-			out.ErrorCode = wire.ErrUnsupportedVersion
-			done()
-		} else if !b.may(r, auth.Describe, auth.Group, g.GroupID) {
+		if !b.may(r, auth.Describe, auth.Group, g.GroupID) {
 			out.ErrorCode, out.ErrorMessage = groupNotAuthorized.Code, textOrNil(groupNotAuthorized.Message)
 			done()
 		} else {
@@ -182,7 +179,7 @@ var deleteShareGroupOffsetsHandler = handleAsync(message.KeyDeleteShareGroupOffs
 	refuse := func(refusal consumer.Refusal) {
 		r.Reply(&message.DeleteShareGroupOffsetsResponse{ErrorCode: refusal.Code, ErrorMessage: textOrNil(refusal.Message)})
 	}
-	if refusal := b.refuseShareChange(r, auth.Delete, m.GroupID, b.whyLevelLacksShareGroups()); refusal.Code != wire.ErrNone {
+	if refusal := b.refuseShareChange(r, auth.Delete, m.GroupID, nil); refusal.Code != wire.ErrNone {
 		refuse(refusal)
 		return
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/groups/classic"
 	"github.com/kraftgo/kraftgo/coordinator/groups/streams"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -20,8 +19,6 @@ import (
 // whyNoStreamsGroups returns why the protocol of KIP-1071 is off, or "" if it is on.
 func (b *Broker) whyNoStreamsGroups() string {
 	switch image := b.Controller.Image(); {
-	case image.Level() < metadata.LevelOfStreamsGroups:
-		return "Use group.protocol=classic: " + (&metadata.LevelTooLowError{Needs: metadata.LevelOfStreamsGroups, Finalized: image.Level()}).Error()
 	case image.Features()[control.StreamsVersion] < 1:
 		return "Use group.protocol=classic: the feature streams.version is 0"
 	case !b.settingsIn(image).Groups.Streams.IsOffered:
@@ -121,11 +118,6 @@ var streamsGroupDescribeHandler = handleAsync(message.KeyStreamsGroupDescribe, f
 			out = append(out, group{GroupID: id, ErrorCode: code, ErrorMessage: text, AuthorizedOperations: operationsOmitted})
 		}
 		return out
-	}
-	// If the protocol was only turned off, such groups may still exist.
-	if b.Controller.Image().Level() < metadata.LevelOfStreamsGroups {
-		r.Reply(&message.StreamsGroupDescribeResponse{Groups: refused(m.GroupIDs, wire.ErrUnsupportedVersion, nil)})
-		return
 	}
 	var denied []string
 	m.GroupIDs, denied = b.allowedGroups(r, auth.Describe, m.GroupIDs)

@@ -22,7 +22,7 @@ func (occupiedGroups) StreamsHeartbeat(_ groups.Caller, _ *message.StreamsGroupH
 
 // joinStreamsGroup turns streams groups on, and sends the join of a member that reads some topics.
 func (b *testBroker) joinStreamsGroup(sources ...string) *message.StreamsGroupHeartbeatResponse {
-	b.change(&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfStreamsGroups}, &metadata.Feature{Name: control.StreamsVersion, Level: 1})
+	b.change(&metadata.Feature{Name: control.StreamsVersion, Level: 1})
 	topology := &message.StreamsGroupHeartbeatRequestTopology{Subtopologies: []message.StreamsGroupHeartbeatRequestSubtopology{{SubtopologyID: "0", SourceTopics: sources}}}
 	return b.call(&message.StreamsGroupHeartbeatRequest{GroupID: "g", MemberID: "a", Topology: topology}, 0).(*message.StreamsGroupHeartbeatResponse)
 }

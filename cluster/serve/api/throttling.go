@@ -38,7 +38,7 @@ func (b *Broker) QuotaUsage(key string) []quota.Usage {
 
 // limitOf returns the quota that holds for the client of a request; false: there is none.
 func (q *clientQuota) limitOf(m *metadata.Image, r *listen.Request) (quota.Limit, bool) {
-	if !quota.InForce(m) {
+	if m.QuotaCount() == 0 {
 		return quota.Limit{}, false
 	}
 	c := r.Caller()
@@ -141,7 +141,7 @@ func (b *Broker) ChargeWork(r *listen.Request, now time.Time, took time.Duration
 // applyControllerThrottle throttles the client of a relayed request for as long as the controller's
 // response says.
 func (b *Broker) applyControllerThrottle(r *listen.Request, frame []byte) {
-	if !quota.InForce(b.Controller.Image()) {
+	if b.Controller.Image().QuotaCount() == 0 {
 		return // so that most responses need not be decoded
 	}
 	_, body, err := message.SplitResponse(frame, r.Header.Key, r.Header.Version)

@@ -19,9 +19,7 @@ func (b *testBroker) setQuota(key string, value float64) {
 	b.change(&metadata.QuotaRecord{Entity: metadata.QuotaEntity{ClientID: metadata.QuotaEntityPart{Set: true, Default: true}}, Key: key, Value: value})
 }
 
-// Quotas limit how much of the broker's time requests use. Brokers of older releases do not enforce
-// quotas. So quotas are enforced only from the metadata level LevelOfClientIdentities on, which an
-// operator finalizes when all brokers have been upgraded. Every response says for how long its
+// Quotas limit how much of the broker's time requests use. Every response says for how long its
 // client is throttled. This includes the response to Fetch, which the handler encodes itself. A
 // client is throttled for a second at most, however far it is above its quota.
 func TestWorkOfRequestsIsLimited(t *testing.T) {
@@ -37,15 +35,9 @@ func TestWorkOfRequestsIsLimited(t *testing.T) {
 			return b.call(&message.ProduceRequest{Acks: 1, TimeoutMs: 1000}, produceVersion).(*message.ProduceResponse).ThrottleTimeMs
 		},
 	}
-	for _, c := range []struct {
-		level  int16
-		wantMs int32
-	}{{metadata.LevelOfClientIdentities - 1, 0}, {metadata.LevelOfClientIdentities, 1000}} {
-		b.change(&metadata.Feature{Name: metadata.VersionFeature, Level: c.level})
-		for name, send := range requests {
-			if got := send(); got != c.wantMs {
-				t.Errorf("%s at level %d: throttled for %d ms, want %d", name, c.level, got, c.wantMs)
-			}
+	for name, send := range requests {
+		if got := send(); got != 1000 {
+			t.Errorf("%s: throttled for %d ms, want 1000", name, got)
 		}
 	}
 }
@@ -69,7 +61,6 @@ func TestConsumersGetTheRateOfTheirQuota(t *testing.T) {
 			now := begun
 			b.Now = func() time.Time { return now }
 			b.create("t")
-			b.change(&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfClientIdentities})
 			b.setQuota(quota.FetchBytes, float64(c.rate))
 			for range 1_000_000 / c.batchBytes {
 				b.produce("t", c.batchBytes)
@@ -143,7 +134,6 @@ func withRequest(t testing.TB, f func(r *listen.Request)) {
 // would take an allocation and two reads of the clock.
 func TestUnlimitedRequestsAreNotMeasured(t *testing.T) {
 	b := newTestBroker(t)
-	b.change(&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfClientIdentities})
 	b.setQuota(quota.ProduceBytes, 1)
 	withRequest(t, func(r *listen.Request) {
 		if n := testing.AllocsPerRun(100, func() { b.measureWork(r) }); n != 0 {
@@ -167,7 +157,6 @@ func (l brokerListener) Accept() (net.Conn, error) {
 // The requests of brokers are exempt from quotas, so no quota is looked up for them.
 func TestNoQuotaIsLookedUpForBrokers(t *testing.T) {
 	b := newTestBroker(t)
-	b.change(&metadata.Feature{Name: metadata.VersionFeature, Level: metadata.LevelOfClientIdentities})
 	b.setQuota(quota.RequestPercentage, 1e-9)
 	b.Quotas.worked = nil // a look-up would panic
 	n, err := net.Listen("tcp", "127.0.0.1:0")

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -21,14 +20,6 @@ type Transactions interface {
 	EndTxn(version int16, m *message.EndTxnRequest, reply func(*message.EndTxnResponse))
 	Describe(m *message.DescribeTransactionsRequest, reply func(*message.DescribeTransactionsResponse))
 	List(m *message.ListTransactionsRequest, mayList func(name string) bool, reply func(*message.ListTransactionsResponse))
-}
-
-// transactionsRefusal returns why no client may begin a transaction now; "": clients may.
-func (b *Broker) transactionsRefusal() string {
-	if level := b.Controller.Image().Level(); level < metadata.LevelOfTransactions {
-		return "Transactions are not possible yet: " + (&metadata.LevelTooLowError{Needs: metadata.LevelOfTransactions, Finalized: level}).Error()
-	}
-	return ""
 }
 
 // ServeBroker serves a request that another broker sends for a transaction. Brokers have proved to

@@ -31,8 +31,7 @@
 //     again. If the cause is a damaged record, later letters go on. A letter that is too large is written
 //     without its content, and says so;
 //   - it is not known whether letters were appended: they are the batch of an idempotent producer, which is
-//     stored with the state before it is sent. So this leader or the next sends the same batch again. Below
-//     level 4 it is not stored, and a new leader may write its letters twice;
+//     stored with the state before it is sent. So this leader or the next sends the same batch again;
 //   - the client that last changed the settings for dead letters may not read a topic: its letters have no
 //     content, and they and the group's status say so;
 //   - a new leader gets no fetch: the coordinator reminds it of acquired and dead records.

@@ -150,9 +150,7 @@ func (q *queue) snapshot() (state groups.ShareState, ticket int64, leads bool) {
 		state.Token, state.Sequence, state.Problem = q.token, q.sequence, q.sentProblem
 		state.End, state.Ranges, state.Dead, state.Lost = p.End, share.AppendRanges(nil, p.Ranges), p.Dead, p.Lost
 		state.LogEpoch = partition.Log().EpochAt(p.End - 1)
-		if q.s.opts.Image().Level() >= metadata.LevelOfLetterBatches {
-			state.Letters = q.letterBatch.Encode()
-		}
+		state.Letters = q.letterBatch.Encode()
 		if q.s.opts.Image().Level() >= metadata.LevelOfShareLosses {
 			state.LossAt = int64(p.LossAt)
 		}

@@ -2,7 +2,6 @@ package failures
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -21,17 +20,9 @@ import (
 )
 
 // If the disk of a partition leader is full and the followers' disks are not, the leader's node
-// hands over its partitions. Producers need only retry. The node stops for that only in a cluster that
-// is not finalized.
+// hands over its partitions. Producers need only retry.
 func TestANodeWithAFullDiskGivesWay(t *testing.T) {
 	tier.Second(t)
-	t.Parallel()
-	for _, level := range []int16{metadata.LevelOfReserves - 1, metadata.LevelOfReserves} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { testGivingWay(t, level) })
-	}
-}
-
-func testGivingWay(t *testing.T, level int16) {
 	t.Parallel()
 	var full atomic.Bool
 	nodes := nodetest.StartNodesWithHooks(t, []nodetest.Hooks{{TuneDisk: func(o *disk.Options) {
@@ -44,11 +35,6 @@ func testGivingWay(t *testing.T, level int16) {
 	}}, {}, {}})
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
 	defer cancel()
-	if err := nodes[0].Controller().Change(ctx, func(*metadata.Image) []metadata.Record {
-		return []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)}}
-	}); err != nil {
-		t.Fatal(err)
-	}
 	leader := nodes[0].Dir().Broker
 	nodetest.CreateAtController(t, ctx, nodes[0], control.NewTopic{Name: "t", ID: wire.UUID{1}, Assignment: []control.ManualPartition{
 		{Partition: 0, Brokers: []wire.BrokerID{leader, nodes[1].Dir().Broker, nodes[2].Dir().Broker}},
@@ -68,25 +54,11 @@ func testGivingWay(t *testing.T, level int16) {
 	if p := nodes[1].Metadata().Image().Topic("t").Partitions[0]; p.Leader == leader {
 		t.Errorf("the record was acknowledged, and the broker with the full disk still leads: %+v", p)
 	}
-	if level >= metadata.LevelOfReserves {
-		full.Store(false)
-		nodetest.AwaitPartition(t, ctx, nodes[0], wire.UUID{1}, "the node is in sync again", func(p metadata.PartitionInfo) bool {
-			return len(p.ISR) == 3 && p.Leader != leader
-		})
-		if len(nodes[0].Failed()) > 0 {
-			t.Errorf("the node stops: %v", <-nodes[0].Failed())
-		}
-		return
-	}
-	select {
-	case err := <-nodes[0].Failed():
-		if !strings.Contains(err.Error(), "no free space") {
-			t.Errorf("the node with the full disk stops with %v, want an error with \"no free space\"", err)
-		}
-	case <-ctx.Done():
-		t.Error("the node with the full disk still runs; want it to stop")
-	}
-	// The node has only reported that it must stop. The cleanup of the test stops it, and needs a
-	// disk that works.
 	full.Store(false)
+	nodetest.AwaitPartition(t, ctx, nodes[0], wire.UUID{1}, "the node is in sync again", func(p metadata.PartitionInfo) bool {
+		return len(p.ISR) == 3 && p.Leader != leader
+	})
+	if len(nodes[0].Failed()) > 0 {
+		t.Errorf("the node stops: %v", <-nodes[0].Failed())
+	}
 }

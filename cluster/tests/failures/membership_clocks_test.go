@@ -146,21 +146,3 @@ func TestDeletionByAgeWaitsWhileTwoNodesDisagree(t *testing.T) {
 	c.awaitHealth(operate.TimeNotAgreed, operate.NoBroker, false)
 	c.awaitLeft(0, 0)
 }
-
-// Nodes of the last release report no clocks.
-func TestRetentionNeedsNoAgreementBelowItsLevel(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	c := startWithClocks(t, 0, 0)
-	c.write("created")
-	const level = metadata.LevelOfAgreedTime - 1
-	err := c.nodes[0].Controller().Change(nodetest.Context(t), func(*metadata.Image) []metadata.Record {
-		return []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)}}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.errors[0].Store(int64(month))
-	c.errors[1].Store(int64(2 * month))
-	c.awaitLeft(0, 0)
-}

@@ -3,7 +3,6 @@ package protocol
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net/http"
 	"os"
@@ -25,12 +24,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
-	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
 // groupSettings are those of a node that takes tokens without a signature, and their groups from a claim.
@@ -221,31 +217,6 @@ func TestWithoutTheSettingTokensHaveNoGroups(t *testing.T) {
 	if err := errors.Join(createTopicAt(t, carol, "c"), createTokenAt(t, carol)); err != nil {
 		t.Errorf("an allowed user in a denied group creates a topic and a delegation token: got %v, want no error", err)
 	}
-}
-
-func TestTokensWithGroupsWaitForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	var log nodetest.LogBuffer
-	n := kraftgotest.Start(t, groupSettings(t, "groups"), func(c *cluster.Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
-	for _, level := range []int16{metadata.LevelOfUserGroups - 1, metadata.LevelOfUserGroups} {
-		err := hooks.PartsOf(n.Node()).Controller().Change(nodetest.Context(t), func(m *metadata.Image) (records []metadata.Record) {
-			for _, r := range control.FoundedDefaults() {
-				if c := r.(*metadata.ConfigRecord); metadata.LevelOf(c) > level && level < m.Level() {
-					records = append(records, &metadata.ConfigRecord{Resource: c.Resource, Name: c.Name})
-				}
-			}
-			return append(records, &metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)})
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		wait.Until(t, "the node has the level", func() bool { return hooks.PartsOf(n.Node()).Metadata().Image().Level() == level })
-		err = createTopicAt(t, clientWithToken(t, n, tokenOf(t, "admin", "guests")), fmt.Sprint("t", level))
-		if (err == nil) != (level >= metadata.LevelOfUserGroups) {
-			t.Errorf("level %d: got the error %v, want one only below level %d", level, err, metadata.LevelOfUserGroups)
-		}
-	}
-	wait.Until(t, "the log names the next step", func() bool { return strings.Contains(log.String(), "kraftgo cluster upgrade finalize") })
 }
 
 func TestGroupsCannotBeForOneListener(t *testing.T) {

@@ -159,7 +159,7 @@ func (h *localReplica) recoveryPoint() wire.Offset {
 	}
 	for _, line := range bytes.Split(b, []byte("\n")) {
 		if point, ok := strings.CutPrefix(string(line), fmt.Sprintf("%s %d ", h.facts.name.Topic, h.facts.name.Partition)); ok {
-			n, _ := strconv.ParseInt(point, 10, 64)
+			n, _ := strconv.ParseInt(strings.TrimSpace(point), 10, 64) // the last row ends with the blanks of the checksum
 			return wire.Offset(n)
 		}
 	}

@@ -124,6 +124,10 @@ func (h *localReplica) handleFetchResponse(q replica.FollowerFetch, a fetchRespo
 	w := h.process.broker.world
 	before := h.log.End()
 	action, err := h.partition.HandleResponse(q, a.Response, a.batches)
+	// No node here returns from an older copy of its disk, so the controller allows every cut.
+	if cut, ok := h.partition.TakeCut(); ok {
+		h.partition.NoteVerdict(cut, replica.Verdict{IsAllowed: true})
+	}
 	switch {
 	case err != nil:
 		w.log("b%d %s does not follow: %v", h.process.broker.id, h.facts.name, err)

@@ -21,7 +21,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
@@ -320,28 +319,5 @@ func TestCopiesOfAnOldLogKnowOnlyItsLiveProducers(t *testing.T) {
 			return r != nil && r.Log().Dir() != former
 		})
 		check("a move to another disk", h.agedLogs()...)
-	})
-}
-
-// Release 0.6 refuses a description of a log, and a row, that has the live producers.
-func TestLiveProducersAreNeitherSentNorStoredBelowTheirLevel(t *testing.T) {
-	runHistory(t, func(h *historyRun) {
-		h.startNodes()
-		const level = metadata.LevelOfLiveProducers - 1
-		h.must(h.controller().currentProcess().Controller().Change(context.Background(), func(*metadata.Image) []metadata.Record {
-			return []metadata.Record{&metadata.Feature{Name: metadata.VersionFeature, Level: level, Release: metadata.Release(level)}}
-		}))
-		client := h.newClient()
-		defer client.Close()
-		h.operator.client = kadm.NewClient(client)
-		if !h.createAgedTopic(client, 1) {
-			return
-		}
-		if got := h.addAgedReplica().ProducerCount(); got != expiredProducers {
-			h.addFailure("the new replica knows %d producers, want all %d", got, expiredProducers)
-		}
-		if _, row := h.restoreAged(h.awaitExactPoint()); row.Producers != "" {
-			h.addFailure("the row has the producers %q, want none", row.Producers)
-		}
 	})
 }

@@ -204,7 +204,7 @@ func (b *simBackup) checkOtherWriter(newest *bucket.Point) {
 
 // checkEnd checks all points, after the faults have ended. b may be nil.
 func (b *simBackup) checkEnd() {
-	if b == nil || b.newest().Level() < metadata.LevelOfBackups {
+	if b == nil {
 		return
 	}
 	if b.checkTiering(); b.hasFailed() {
@@ -324,7 +324,7 @@ func readPoint(ctx context.Context, b *bucket.Bucket, p *bucket.Point) (map[wire
 		row := &rows[i]
 		wanted[i] = bucket.Log{Row: row, Visit: func([]byte) error { return nil }}
 		if name := names[row.Partition.Topic]; name == stepsTopic || name == ledgerTopic || name == simTopicName || isOfHistory(name) {
-			log, _, err := storage.Open(storage.Config{FS: files, Dir: fmt.Sprint("/", i)}, storage.Options{KeepOld: true, Replicated: true, SharedRemoval: true, Compaction: &storage.Compaction{}})
+			log, _, err := storage.Open(storage.Config{FS: files, Dir: fmt.Sprint("/", i)}, storage.Options{KeepOld: true, Replicated: true, Compaction: &storage.Compaction{}})
 			if err != nil {
 				return logs, err
 			}

@@ -38,12 +38,9 @@ func (d *dataSimulation) startWrongClocks() (end func()) {
 				return
 			case <-time.After(time.Duration(1+random.IntN(10)) * time.Second):
 			}
-			// Until the finalize has reached a node, it goes by its own clock.
-			if n := x.currentProcess(); !d.finalizes || n != nil && n.HasAgreedOnTime() {
-				by := clockErrors[random.IntN(len(clockErrors))]
-				d.note("the clock of node %d is off by %s", x.number, by)
-				x.clock.SetOffset(by)
-			}
+			by := clockErrors[random.IntN(len(clockErrors))]
+			d.note("the clock of node %d is off by %s", x.number, by)
+			x.clock.SetOffset(by)
 		}
 	})
 	return func() {

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/kraftgo/kraftgo/metadata"
 )
 
 const (
@@ -37,8 +35,8 @@ func (d *dataSimulation) startFullDisks() (end func()) {
 	running.Go(func() {
 		for d.hasSmallDisks() && ctx.Err() == nil {
 			m := d.newest()
-			pause(3, 12) // after the look at the level, so that the reserves are allocated
-			if m == nil || m.Level() < metadata.LevelOfReserves || ctx.Err() != nil {
+			pause(3, 12) // after the look at the metadata, so that the reserves are allocated
+			if m == nil || ctx.Err() != nil {
 				continue
 			}
 			undo := d.crowdDisks(random)

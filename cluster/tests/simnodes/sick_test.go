@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"
-	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
@@ -31,7 +30,7 @@ var sickFaults = map[string]dataFault{
 	},
 	// The storage of all nodes stalls, at times for longer than clients may wait in a cluster that is well.
 	"storage stalls": func(d *dataSimulation, _ *simNode) func() {
-		if d.clusterProblem() != "" || d.newest().Level() < metadata.LevelOfVitals {
+		if d.clusterProblem() != "" {
 			return nil
 		}
 		undo := d.slowAllDisks(simulated.Forever)

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // supervise is the fault of a supervisor that stops one node after the other, each as soon as the probes
@@ -52,8 +50,7 @@ func supervise(d *dataSimulation, _ *simNode) func() {
 			x.start(asMember)
 			break
 		}
-		// Below that level, only the controller's calls to voters are checked.
-		if d.random.IntN(2) == 0 && d.newest().Level() >= metadata.LevelOfBrokerNotes {
+		if d.random.IntN(2) == 0 {
 			lasts := d.between(2*time.Second, 20*time.Second)
 			d.note("the name of node %d is stale for %s", x.number, lasts)
 			time.AfterFunc(lasts, d.staleName(x))

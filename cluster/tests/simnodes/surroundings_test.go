@@ -105,10 +105,10 @@ func (d *dataSimulation) staleName(x *simNode) (undo func()) {
 	return d.net.CloseGate(&simulated.Gate{From: d.someOthers(x), To: x.host, Port: 9093})
 }
 
-// lowerLevel gives a cluster that was just founded the level and the defaults of one of the last two releases.
+// lowerLevel gives a cluster that was just founded the level and the defaults of the last release.
 // It lacks the default minimum of in-sync replicas, as if it were older, so that the finalize raises that under faults.
 func (d *dataSimulation) lowerLevel() {
-	level := metadata.MaxLevel - 1 - int16(rand.New(rand.NewPCG(d.seed, 21)).IntN(2))
+	const level = metadata.MaxLevel - 1
 	ctx, cancel := contextFor(operatorTimeout)
 	defer cancel()
 	err := d.nodes[0].currentProcess().Controller().Change(ctx, func(*metadata.Image) (records []metadata.Record) {

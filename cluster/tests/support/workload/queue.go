@@ -250,7 +250,7 @@ func (w *Workload) checkLetters(written []*kgo.Record) map[offsetName]string {
 	values, last := map[offsetName]string{}, map[offsetName]*kgo.Record{}
 	for _, r := range written {
 		name := originOf(r)
-		if earlier := last[name]; earlier != nil && (!w.options.BeginsAtOlderLevel || earlier.ProducerID == r.ProducerID) {
+		if earlier := last[name]; earlier != nil {
 			w.report(ruleOneLetter, name.partitionName, "offset %d has the letters %d and %d, of the producers %d and %d", name.offset, earlier.Offset, r.Offset, earlier.ProducerID, r.ProducerID)
 		}
 		values[name], last[name] = string(r.Value), r

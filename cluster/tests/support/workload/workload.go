@@ -28,9 +28,6 @@ type Options struct {
 	// Operations are the names of what the operator does, from [Operations]. A name that is
 	// there twice is drawn twice as often.
 	Operations []string
-	// BeginsAtOlderLevel says that the cluster is finalized only during the run. Until then, a new leader
-	// may write the dead letters of the last one again.
-	BeginsAtOlderLevel bool
 	// OrdersQueue makes the share group an ordered queue. That needs level 7 from the start.
 	OrdersQueue bool
 	// CheckPause is the pause between two reads of a broker's replicas.
