@@ -24,7 +24,7 @@
 //     one;
 //   - lineage.go: proves that an image descends from an earlier one;
 //   - level.go: which records and fields may be written. This depends on the finalised level of the
-//     feature kraftgo.version, which an operator raises after an upgrade;
+//     feature kraftgo.version, which an operator raises after an upgrade; gate.go: what else waits for that level;
 //   - hash.go: the hash of a state. Brokers compare their hashes to find out whether they have the
 //     same state.
 //

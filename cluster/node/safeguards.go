@@ -54,7 +54,7 @@ func (n *Node) findWeakness(m *metadata.Image, isUrgent bool) error {
 	switch {
 	case err != nil && control.WasFoundedSecure(m):
 		return fmt.Errorf("%w. The cluster was founded with --secure, so a token of 'kraftgo cluster token' has all that the node needs to log clients in", err)
-	case err != nil || isUrgent || m.Level() < metadata.LevelOfSafeguards:
+	case err != nil || isUrgent || !m.IsOpen(metadata.GateSafeguards):
 		return err
 	}
 	if err := backup.CheckKey(n.run.ctx, backupNode(n)); err != nil {
@@ -86,5 +86,5 @@ func (n *Node) awaitSafeguards() (*metadata.Image, error) {
 
 // awaitsFirstReport reports whether the first node of a cluster is still starting. A broker reports before it is unfenced.
 func awaitsFirstReport(m *metadata.Image) bool {
-	return m.Level() == 0 || m.Level() >= metadata.LevelOfSafeguards && len(m.Unfenced()) == 0 && len(control.ReportedSafeguards(m)) == 0
+	return m.Level() == 0 || m.IsOpen(metadata.GateSafeguards) && len(m.Unfenced()) == 0 && len(control.ReportedSafeguards(m)) == 0
 }

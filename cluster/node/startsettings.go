@@ -24,7 +24,7 @@ func (n *Node) reportStartSettings(epoch wire.BrokerEpoch) {
 	reportedLevel := int16(0) // a higher level allows a longer report
 	report := func(m *metadata.Image) error {
 		r := lifecycle.StartSettingsRequest{Broker: n.dir.Broker, Epoch: epoch, Settings: settings}
-		if m.Level() >= metadata.LevelOfSafeguards {
+		if m.IsOpen(metadata.GateSafeguards) {
 			r.Settings.Safeguards = safeguards
 		}
 		if len(r.Plan(m)) > 0 {

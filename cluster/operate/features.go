@@ -150,70 +150,10 @@ func (c *Client) FinalizeUpgrade(ctx context.Context, dryRun bool) (FinalizeResu
 	return out, wrapCode(doing, response.ErrorCode, response.ErrorMessage)
 }
 
-// beginsAtLevel has what a level of [LevelFeature] turns on, without the console. The manual's page on
-// operations has the details.
-var beginsAtLevel = map[int16][]string{
-	2: {
-		"the enforcement of ACLs and quotas, and encryption between nodes that have a secret",
-		"transactions, delegation tokens, compaction, the repair of corrupt records, further log.dirs, and metrics of consumer lag",
-	},
-	3: {
-		"consumer groups with group.protocol=consumer, share groups, mirrors, and the balancer if it is enabled",
-		"the fencing of a silent broker after 2.5 s, and tombstones that stay until all replicas have compacted",
-	},
-	4: {
-		"no vote and fewer leaderships for a broker that cannot be called, and successors that are recognized by their internal address",
-		"dead letters that a new leader does not repeat, and whose content depends on the rights of the user who asked for it",
-		"for mirrors: stored stops, the settings of groups, the trimming of repartition topics, and offsets for groups that have none",
-		"a balancer that leaves an emptied broker empty, and cancelled reassignments that end with their first number of replicas",
-	},
-	5: {
-		"deletion by a time that most nodes agree on, and fewer leaderships for a broker whose clock is far off",
-		"a long retention, and the like, that the cluster keeps for nodes that are started without it",
-		"followers that keep acknowledged records which a leader from an older copy of its disk lacks",
-		"moves that do not raise the number of replicas which must be in sync",
-		"the refusal of records that break a pattern with lookaround or a required enum, which full validation has only counted",
-		"a reserve on each disk, with which a full node goes on",
-		"reports of slow nodes",
-		"changes of registry.require.alter while the brokers run",
-	},
-	6: {
-		"changes of cluster.disk.reserve.bytes while the brokers run",
-		"a stored proof by which a node that was away for long frees the space of deleted topics, instead of quarantining their files",
-		"full disks that do not affect the replicas on the other disks of their node",
-		"replication through a bucket, for topics that opt in",
-		"rolling restarts that go on beside a slow broker",
-		"the fencing of transactional producers whose partition has taken its records from the bucket",
-		"a notice in the health, also after a mirror is deleted, while only an override protects a migrated topic",
-		"elections that keep trimmed records deleted when a node returns from a stale snapshot",
-		"planned leader changes that lose no record with acks=1",
-		"overlapping writes of the write-ahead log, which shorten the wait on network disks",
-		"tiering by default that Terraform and similar tools do not see as an override",
-		"topic policies",
-	},
-	7: {
-		"fewer leaderships for a broker that cannot use the bucket of the backup, and a key rotation that replaces no object there",
-		"slow brokers that rejoin the ISRs before they lead again",
-		"new replicas and restores that remember only the producers which have not expired",
-		"checksums in checkpoint files and for the indexes of aborted transactions",
-	},
-	8: {
-		"the refusal of a new node that lacks the authentication, authorization, audit log, console restrictions, policies or backup of all others",
-		"ordered queues that by default retry with a backoff, skip aborted transactions, give up no record without a dead letter, and take no deployment for a failure",
-	},
-}
-
 // TurnsOn returns what begins with the finalize, in phrases for an operator.
 func (r FinalizeResult) TurnsOn() (out []string) {
-	for level := r.Was + 1; level <= r.Level; level++ {
-		out = append(out, beginsAtLevel[level]...)
+	if r.Was < metadata.MinLevel {
+		out = append(out, fmt.Sprintf("what 'kraftgo manual older-releases' lists for the levels %d to %d", r.Was+1, min(r.Level, metadata.MinLevel)))
 	}
-	switch {
-	case r.Was >= metadata.LevelOfConsole || r.Level < metadata.LevelOfConsole:
-	case r.Level == metadata.LevelOfConsole: // some brokers run release 0.3, which does not wait to be asked
-		out = append(out, "the web console, which shows and changes records. With brokers of release 0.3, any node may serve it on its admin listener, unless it is started with console.enable=false")
-	default:
-		out = append(out, "the web console, but only on nodes that are started with console.enable=true")
-	}
-	return out
+	return append(out, metadata.GateEffects(r.Was, r.Level)...)
 }

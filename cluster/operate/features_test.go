@@ -37,16 +37,10 @@ func TestTheOldestBrokerDecidesTheLevel(t *testing.T) {
 	}
 }
 
-func TestEachLevelSaysWhatItTurnsOn(t *testing.T) {
-	for level := int16(2); level <= metadata.MaxLevel; level++ {
-		if len(beginsAtLevel[level]) == 0 {
-			t.Errorf("beginsAtLevel lacks level %d", level)
-		}
-	}
-	for levels, want := range map[[2]int16]string{{1, 2}: "", {2, 3}: "console.enable=false", {2, 4}: "console.enable=true", {3, 4}: "", {4, 4}: ""} {
-		got := strings.Join(FinalizeResult{Was: levels[0], Level: levels[1]}.TurnsOn(), "; ")
-		if !strings.Contains(got, want) || strings.Contains(got, "console") != (want != "") {
-			t.Errorf("levels %v turn on %q, want the console only with %q", levels, got, want)
+func TestAFinalizeSaysWhatItTurnsOn(t *testing.T) {
+	for levels, want := range map[[2]int16]string{{7, 8}: "ordered queues", {5, 7}: "lists for the levels 6 to 7"} {
+		if got := strings.Join(FinalizeResult{Was: levels[0], Level: levels[1]}.TurnsOn(), "; "); !strings.Contains(got, want) {
+			t.Errorf("levels %v: got %q, want %q", levels, got, want)
 		}
 	}
 }

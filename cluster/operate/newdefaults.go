@@ -18,7 +18,7 @@ type MissingDefaults struct {
 
 // AdoptsDefaults reports whether the cluster gets [MissingDefaults.Adopted] with this finalize.
 func (r FinalizeResult) AdoptsDefaults() bool {
-	return r.Was < metadata.LevelOfAdoptedDefaults && r.Level >= metadata.LevelOfAdoptedDefaults
+	return metadata.GateAdoptedDefaults.OpensBetween(r.Was, r.Level)
 }
 
 // MissingDefaults asks the brokers which defaults of a new cluster they lack. Brokers before release 0.8 name none.

@@ -109,7 +109,7 @@ func UpdateFeatures(m *metadata.Image, self wire.BrokerID, updates []FeatureUpda
 		}
 		records = append(records, featureRecord(u.Name, u.Level))
 	}
-	if m.Level() < metadata.LevelOfAdoptedDefaults && m.With(records...).Level() >= metadata.LevelOfAdoptedDefaults {
+	if metadata.GateAdoptedDefaults.OpensBetween(m.Level(), m.With(records...).Level()) {
 		records = append(records, adoptDefaults(m)...)
 	}
 	return records, nil

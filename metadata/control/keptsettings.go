@@ -26,7 +26,7 @@ var startSettingsKey = annotation.StartSettings.Key
 type StartSettings struct {
 	Given map[string]string `json:"given,omitempty"` // on purpose, at this start
 	Kept  map[string]string `json:"kept,omitempty"`  // by the data directory, from an earlier start
-	// Safeguards is set from [metadata.LevelOfSafeguards] on.
+	// Safeguards is set once [metadata.GateSafeguards] is open.
 	Safeguards *Safeguards `json:"safeguards,omitempty"`
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 func TestAFinalizeAdoptsOnlyHarmlessDefaults(t *testing.T) {
-	m := metadata.NewState().Image().With(withLevel(metadata.LevelOfAdoptedDefaults - 1)...)
-	records, refusal := UpdateFeatures(m, 1, []FeatureUpdate{{Name: metadata.VersionFeature, Level: metadata.LevelOfAdoptedDefaults, Type: Upgrade}})
+	m := metadata.NewState().Image().With(withLevel(metadata.MinLevel)...)
+	records, refusal := UpdateFeatures(m, 1, []FeatureUpdate{{Name: metadata.VersionFeature, Level: metadata.GateAdoptedDefaults.Level(), Type: Upgrade}})
 	if err := metadata.CheckLevel(m, records); refusal != nil || err != nil {
 		t.Fatal(refusal, err)
 	}

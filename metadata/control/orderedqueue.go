@@ -25,7 +25,7 @@ type GroupSettings struct {
 // GroupSettingsOf returns the settings of a group, which need not exist.
 func GroupSettingsOf(m *metadata.Image, group string) GroupSettings {
 	own := m.Config(metadata.Resource{Type: metadata.ResourceGroup, Name: group})
-	return GroupSettings{own, config.IsOrderedQueue(own) && m.Level() >= metadata.LevelOfOrderedDefaults}
+	return GroupSettings{own, config.IsOrderedQueue(own) && m.IsOpen(metadata.GateOrderedDefaults)}
 }
 
 // Text returns the value that is set, or the default of an ordered queue, or else "".

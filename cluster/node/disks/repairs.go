@@ -63,7 +63,7 @@ func (d *Directories) copyMissing(ctx context.Context, key wire.TopicIDPartition
 	}
 	p := &t.Partitions[key.Partition]
 	log := d.storage.Set.Log(key)
-	canCheckEpochs := m.Level() >= metadata.LevelOfLaggingCopies && log != nil && log.EpochAt(q.From) != wire.NoLeaderEpoch
+	canCheckEpochs := m.IsOpen(metadata.GateLaggingCopies) && log != nil && log.EpochAt(q.From) != wire.NoLeaderEpoch
 	lowest := q.UpTo
 	var errs []error
 	for _, id := range p.Replicas {

@@ -103,7 +103,7 @@ type describedCopyRequest struct {
 	copyRequest
 	AbortedBelow wire.Offset `json:"AbortedBelow,omitempty"`
 	Described    bool        `json:"Described,omitempty"`
-	IsCommitted  bool        `json:"IsCommitted,omitempty"` // only from metadata.LevelOfLaggingCopies on
+	IsCommitted  bool        `json:"IsCommitted,omitempty"` // only once metadata.GateLaggingCopies is open
 }
 
 // checkRequest is for a broker that has sent damaged records of a partition. These records begin at

@@ -332,7 +332,7 @@ func (f *fetch) noteFollower(o *fetched, t *replica.FetchTarget) {
 func (f *fetch) hasMissingRecords(log *storage.Log, t *replica.FetchTarget) bool {
 	from, to, isMissing := log.Missing()
 	return isMissing && from < t.Offset && t.Offset < to && t.LastEpoch != wire.NoLeaderEpoch && log.EpochAt(t.Offset-1) == t.LastEpoch &&
-		f.broker.Controller.Image().Level() >= metadata.LevelOfLaggingCopies
+		f.broker.Controller.Image().IsOpen(metadata.GateLaggingCopies)
 }
 
 // readTarget reads one target into o. If that fails, it sets the error code in o.

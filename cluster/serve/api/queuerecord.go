@@ -23,8 +23,8 @@ func (b *Broker) intervene(r *listen.Request, m *message.AlterShareGroupOffsetsR
 	switch {
 	case err != nil || !slices.Contains(queueActions, q.Action):
 		return before, share.Refusal{Code: wire.ErrInvalidRequest}
-	case image.Level() < metadata.LevelOfQueueSkips:
-		tooLow := metadata.LevelTooLowError{Needs: metadata.LevelOfQueueSkips, Finalized: image.Level()}
+	case !image.IsOpen(metadata.GateQueueSkips):
+		tooLow := metadata.LevelTooLowError{Needs: metadata.GateQueueSkips.Level(), Finalized: image.Level()}
 		return before, share.Refusal{Code: wire.ErrUnsupportedVersion, Message: tooLow.Error()}
 	case !b.may(r, auth.Read, auth.Topic, q.Topic):
 		return before, share.Refusal{Code: wire.ErrTopicAuthorizationFailed, Message: topicNotAuthorizedText}

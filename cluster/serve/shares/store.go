@@ -151,7 +151,7 @@ func (q *queue) snapshot() (state groups.ShareState, ticket int64, leads bool) {
 		state.End, state.Ranges, state.Dead, state.Lost = p.End, share.AppendRanges(nil, p.Ranges), p.Dead, p.Lost
 		state.LogEpoch = partition.Log().EpochAt(p.End - 1)
 		state.Letters = q.letterBatch.Encode()
-		if q.s.opts.Image().Level() >= metadata.LevelOfShareLosses {
+		if q.s.opts.Image().IsOpen(metadata.GateShareLosses) {
 			state.LossAt = int64(p.LossAt)
 		}
 	}

@@ -49,7 +49,7 @@ func (s *Service) countSerialLocked(e *session, change int64) {
 // summonLocked asks the other brokers for members, and does not wait.
 func (s *Service) summonLocked(group string, members int64) {
 	m, image := s.serial[group], s.opts.Image()
-	if m == nil || image.Level() < metadata.LevelOfSummons || s.ctx.Err() != nil {
+	if m == nil || !image.IsOpen(metadata.GateSummons) || s.ctx.Err() != nil {
 		return
 	}
 	for b := range image.Brokers {

@@ -50,7 +50,7 @@ func TestAnOrderedQueueGivesARecordUpOnRequest(t *testing.T) {
 			s.create("dlq.t", "errors.deadletterqueue.group.enable=true")
 			s.setGroup("errors.deadletterqueue.topic.name=dlq.t")
 		},
-		"an upgrade that is not finalized": func(s *shareSite) { s.check(setLevel(s.ctx, s.node, metadata.LevelOfOrderedDefaults-1)) },
+		"an upgrade that is not finalized": func(s *shareSite) { s.check(setLevel(s.ctx, s.node, metadata.MinLevel)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newOrderedSite(t, nil)

@@ -26,7 +26,7 @@ import (
 // A new setting must be one that can be changed while brokers run, or be listed here.
 func TestOnlySettingsOfOneNodeAndOfSecurityNeedARestart(t *testing.T) {
 	fixed := strings.Fields(`data.dir broker.id node.id broker.rack listeners advertised.listeners internal.listener internal.advertised.listener
-		gossip.listener gossip.advertised.listener admin.listener cluster.seeds cluster.secret.file log.dirs log.dir log.format log.wal.bytes
+		gossip.listener gossip.advertised.listener admin.listener cluster.seeds cluster.migrate cluster.secret.file log.dirs log.dir log.format log.wal.bytes
 		log.flush.scheduler.interval.ms queued.max.request.bytes cluster.disk.hang.ms broker.session.timeout.ms broker.heartbeat.interval.ms
 		listener.security.protocol.map admin.security.protocol cluster.acls authorizer.class.name super.users allow.everyone.if.no.acl.found
 		connections.max.reauth.ms connection.failed.authentication.delay.ms advertised.domain proxy.protocol.addresses cluster.secret

@@ -41,7 +41,7 @@ func TestAFinalizedClusterAcknowledgesOnTwoDisks(t *testing.T) {
 	for _, step := range []struct{ flag, minimum string }{{"--dry-run", "1"}, {"--all", "2"}} {
 		_, stderr, code := sh.Run("", "cluster", "upgrade", "finalize", step.flag)
 		adopted, leftOff, _ := strings.Cut(stderr, "stay off:")
-		if code != 0 || !strings.Contains(adopted, "two in-sync replicas") || !strings.Contains(leftOff, "'kraftgo config set brokers cluster.memory.percent=50'") {
+		if code != 0 || !strings.Contains(adopted, "ordered queues") || !strings.Contains(adopted, "two in-sync replicas") || !strings.Contains(leftOff, "'kraftgo config set brokers cluster.memory.percent=50'") {
 			t.Errorf("finalize %s: exit %d, %s; want 0, and both sets of defaults", step.flag, code, stderr)
 		}
 		if strings.Contains(leftOff, "balance") || strings.Contains(leftOff, "rebuild") {
