@@ -52,11 +52,11 @@ func (c *Config) Settle(ctx context.Context, b Beginning) error {
 	o := gossip.AssemblyOptions{Seeds: c.Seeds, Nodes: b.Nodes, Secret: c.Secret, Log: log}
 	switch {
 	case b.Founder && b.Nodes > 0:
-		return errors.New("either this node founds the cluster alone, or several nodes found it together: choose one")
+		return errors.New("either this node creates the cluster alone, or several nodes found it together: choose one")
 	case b.Founder:
 		o.Nodes, o.FoundingDelay = 1, foundingDelay
 	case len(c.Seeds) == 0 && b.Nodes != 1:
-		return fmt.Errorf("data directory %s holds no node, and there is no seed to join: give --seed HOST:PORT, the gossip address of any node; or --expect 1, to found a cluster of this node alone", c.Data)
+		return fmt.Errorf("data directory %s holds no node, and there is no seed to join: give --seed HOST:PORT, the gossip address of any node; or --expect 1, to create a cluster of this node alone", c.Data)
 	}
 	if len(c.Seeds) == 0 {
 		if err := c.checkNotExpected(ctx); err != nil {
@@ -98,13 +98,13 @@ func (c *Config) checkSharedSecrets(b Beginning) error {
 		missing = append(missing, "the administrator's password (cluster.admin.password.file)")
 	}
 	if c.Authority == nil && c.Settings["ssl.keystore.location"] == "" && c.Settings["ssl.keystore.key"] == "" {
-		missing = append(missing, "an authority (cluster.authority.certificate.file and cluster.authority.key.file) or a certificate (ssl.keystore.location)")
+		missing = append(missing, "a CA (cluster.authority.certificate.file and cluster.authority.key.file) or a certificate (ssl.keystore.location)")
 	}
 	if missing == nil {
 		return nil
 	}
 	return fmt.Errorf("nodes that begin a secure cluster together all need the same secrets, and this one lacks %s. Give these settings to every node. "+
-		"Or let one node found the cluster, with --expect 1 and no seed. Other nodes join it with a token, without --secure", strings.Join(missing, ", and "))
+		"Or let one node create the cluster, with --expect 1 and no seed. Other nodes join it with a token, without --secure", strings.Join(missing, ", and "))
 }
 
 // foundingDelay is how long a founder looks for an existing cluster before it founds one. A founder
@@ -135,7 +135,7 @@ func (c *Config) checkNotExpected(ctx context.Context) error {
 		return ctx.Err()
 	}
 	host, _, _ := net.SplitHostPort(caller.String())
-	return fmt.Errorf("data directory %s is empty, but a node on %s calls this address, as if a broker of its cluster were here: no second cluster is founded. "+
+	return fmt.Errorf("data directory %s is empty, but a node on %s calls this address, as if a broker of its cluster were here: no second cluster is created. "+
 		"If a disk is not mounted, mount it. If the directory is lost, take that broker's place: instead of --expect and --secure, give --token-file FILE --broker-id ID --replace. "+
-		"To found a new cluster, stop the nodes of the old one first", c.Data, host)
+		"To create a new cluster, stop the nodes of the old one first", c.Data, host)
 }

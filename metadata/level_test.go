@@ -26,7 +26,7 @@ func TestRecordsAboveTheFinalizedLevelAreRefused(t *testing.T) {
 		"an earlier record raises the level": {older, []Record{raise(MinLevel), &BrokerIDs{}}, 0},
 		"a later record raises the level":    {older, []Record{&BrokerIDs{}, raise(MinLevel)}, MinLevel},
 		"another feature is raised":          {older, []Record{&Feature{Name: "other", Level: MinLevel}, &BrokerIDs{}}, MinLevel},
-		"the cluster is founded":             {0, []Record{&Cluster{}, raise(MaxLevel), &BrokerIDs{}}, 0},
+		"the cluster is created":             {0, []Record{&Cluster{}, raise(MaxLevel), &BrokerIDs{}}, 0},
 	} {
 		s := NewState()
 		if c.finalized > 0 {

@@ -79,7 +79,7 @@ func readUpTo(t *testing.T, l *Log, target wire.Offset) {
 		for rest := buf[:n]; len(rest) > 0; {
 			h, r, err := batch.Next(rest)
 			if err != nil || h.CheckCRC() != nil || h.BaseOffset() != at {
-				t.Errorf("the batch that should begin at offset %d begins at %d, or is damaged (%v)", at, h.BaseOffset(), err)
+				t.Errorf("the batch that should begin at offset %d begins at %d, or is corrupt (%v)", at, h.BaseOffset(), err)
 				return
 			}
 			if h.NextOffset() > upTo {

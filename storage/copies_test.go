@@ -280,7 +280,7 @@ func (p *testPartition) check(r *testReplica) {
 	}
 	if p.random.IntN(10) == 0 {
 		if damages, _ := verifyAll(p.t, r.Log); len(damages) > 0 {
-			p.fail("%s has the damage %v, want none", r.name, damages)
+			p.fail("%s has the corruption %v, want none", r.name, damages)
 		}
 	}
 }

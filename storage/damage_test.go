@@ -79,7 +79,7 @@ func TestTornTailIsCutAndDamageIsSuspect(t *testing.T) {
 		wantEnd         wire.Offset
 		wantSuspect     string
 	}{
-		"no damage": {0, n, func(vfs.FS) {}, n, ""},
+		"no corruption": {0, n, func(vfs.FS) {}, n, ""},
 		"the beginning of another batch": {0, n, func(fs vfs.FS) {
 			overwrite(t, fs, logFile, n*size, testBatch{valueBytes: 40}.encode()[:50]...)
 		}, n, ""},
@@ -87,7 +87,7 @@ func TestTornTailIsCutAndDamageIsSuspect(t *testing.T) {
 		"the last batch torn, not noted":       {0, n - 1, func(fs vfs.FS) { resize(t, fs, logFile, n*size-1) }, n - 1, ""},
 		"the last batch torn, though noted":    {0, n, func(fs vfs.FS) { resize(t, fs, logFile, n*size-1) }, n - 1, "durable up to 10"},
 		"the last batch missing, though noted": {0, n, func(fs vfs.FS) { resize(t, fs, logFile, (n-1)*size) }, n - 1, "durable up to 10"},
-		"a damaged batch before valid ones":    {0, 3, func(fs vfs.FS) { overwrite(t, fs, logFile, 5*size+70, 0xee) }, 5, "follows damage at 5"},
+		"a corrupt batch before valid ones":    {0, 3, func(fs vfs.FS) { overwrite(t, fs, logFile, 5*size+70, 0xee) }, 5, "follows corruption at 5"},
 		"records missing below the recovery point": {8, n, func(fs vfs.FS) {
 			resize(t, fs, logFile, 7*size)
 		}, 8, "before the recovery point 8"},
@@ -119,10 +119,10 @@ func TestADamagedLogRefusesAppendsUntilItIsEmptied(t *testing.T) {
 		t.Fatal("log is not suspect; want it suspect, since records below the recovery point are missing")
 	}
 	if _, _, err := l.AppendAsLeader(Append{Batches: testBatch{}.encode(), LeaderEpoch: 9}); !errors.Is(err, ErrDamaged) {
-		t.Fatalf("append to a damaged log: %v, want ErrDamaged", err)
+		t.Fatalf("append to a corrupt log: %v, want ErrDamaged", err)
 	}
 	if err := l.ClearSuspect(); !errors.Is(err, ErrDamaged) {
-		t.Fatalf("ClearSuspect of a damaged log: %v, want ErrDamaged", err)
+		t.Fatalf("ClearSuspect of a corrupt log: %v, want ErrDamaged", err)
 	}
 	if err := l.TruncateFullyAndStartAt(0); err != nil {
 		t.Fatal(err)
@@ -273,14 +273,14 @@ func TestNoFlippedBitGoesUnseen(t *testing.T) {
 			l, r := testLog(t, fs, &kept, Options{})
 			intact := int(l.Intact())
 			if r.Suspect == "" || intact > c.damaged || intact < c.damaged && !isEpoch || l.End() < wire.Offset(c.checkpointAfter) {
-				t.Fatalf("%+v: bit %d of byte %d: log has the end %d, is intact to %d, and opened with %+v; want suspect, and intact to the damaged batch", c, bit%8, inBatch, l.End(), intact, r)
+				t.Fatalf("%+v: bit %d of byte %d: log has the end %d, is intact to %d, and opened with %+v; want suspect, and intact to the corrupt batch", c, bit%8, inBatch, l.End(), intact, r)
 			}
 			// Damage below the recovery point is not cut off. A read of the records before such
 			// damage also reads the damaged header, to find out where these records end. So the
 			// records are compared only if the damage was cut off.
 			if c.damaged >= c.checkpointAfter {
 				if got := readAll(t, l, 0, l.Intact(), 1<<20); !bytes.Equal(got, all[:intact*size]) {
-					t.Fatalf("%+v: bit %d: the records below the damage differ from those that were appended", c, bit)
+					t.Fatalf("%+v: bit %d: the records below the corruption differ from those that were appended", c, bit)
 				}
 			}
 			l.Abandon()
@@ -656,13 +656,13 @@ func TestRecordsAroundDamageAreRead(t *testing.T) {
 	size := int(l.Size() / 40)
 	// A read up to offset 5 would need the damaged header, to find the end of its range.
 	if n := len(readAll(t, l, 0, 4, 1)); n != 4*size {
-		t.Errorf("read %d bytes before the damage, want 4 batches of %d bytes", n, size)
+		t.Errorf("read %d bytes before the corruption, want 4 batches of %d bytes", n, size)
 	}
 	if _, _, err := l.Read(5, 1000, l.End(), true); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("read the damaged batch: %v, want ErrCorrupt", err)
+		t.Errorf("read the corrupt batch: %v, want ErrCorrupt", err)
 	}
 	if b := readAll(t, l, 6, l.End(), 1); len(b) != 34*size || batch.Header(b).BaseOffset() != 6 {
-		t.Errorf("read %d bytes behind the damage, want 34 batches of %d bytes from offset 6 on", len(b), size)
+		t.Errorf("read %d bytes behind the corruption, want 34 batches of %d bytes from offset 6 on", len(b), size)
 	}
 }
 
@@ -708,16 +708,16 @@ func TestTruncationThatMeetsDamage(t *testing.T) {
 		snapshot wire.Offset // offset of the only producer snapshot
 		to       wire.Offset
 	}{
-		"cut in the damaged segment": {0, 8},
-		"cut in a later segment":     {0, 18}, // where the second segment begins
-		"snapshot at the damage":     {5, 8},
-		"snapshot before the damage": {4, 8},
+		"cut in the corrupt segment":     {0, 8},
+		"cut in a later segment":         {0, 18}, // where the second segment begins
+		"snapshot at the corruption":     {5, 8},
+		"snapshot before the corruption": {4, 8},
 	} {
 		o := Options{SegmentBytes: 2000, IndexInterval: 1}
 		fs, k, _ := damagedLog(t, o)
 		l, r := testLog(t, fs, k, o)
 		if r.Suspect != "" {
-			t.Fatalf("opened with %+v; want not suspect, because Open does not read the damaged batch", r)
+			t.Fatalf("opened with %+v; want not suspect, because Open does not read the corrupt batch", r)
 		}
 		offsets, err := l.snapshots.offsets(nil)
 		for _, o := range offsets {
@@ -734,7 +734,7 @@ func TestTruncationThatMeetsDamage(t *testing.T) {
 				t.Fatalf("%s: truncated log is suspect %q, and intact to %d of %d (%v); want suspect, intact to 5, and open", name, l.Suspect(), l.Intact(), l.End(), l.Err())
 			}
 			if _, _, err := l.AppendAsLeader(Append{Batches: seqBatch(1, 0, 8, 1).encode(), LeaderEpoch: 1}); !errors.Is(err, ErrDamaged) {
-				t.Fatalf("%s: append to the damaged log returned %v, want ErrDamaged", name, err)
+				t.Fatalf("%s: append to the corrupt log returned %v, want ErrDamaged", name, err)
 			}
 			l.Abandon()
 			k.kept.Clean = false

@@ -21,7 +21,7 @@ const (
 	DeletedAtLeader       DeletionReason = "the leader's log starts later"
 	DeletedAtSource       DeletionReason = "the log of which this is a copy starts later"
 	DeletedAsDivergent    DeletionReason = "the log diverges from the one that it copies"
-	DeletedAsDamaged      DeletionReason = "the log is damaged, and no other replica has the records"
+	DeletedAsDamaged      DeletionReason = "the log is corrupt, and no other replica has the records"
 	DeletedAsMissing      DeletionReason = "the files are missing, and no other replica has the records"
 	DeletedForNewCopy     DeletionReason = "the copy begins again"
 	DeletedWithReplica    DeletionReason = "the replica is removed: its topic was deleted, or it is elsewhere now"

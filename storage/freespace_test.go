@@ -48,6 +48,6 @@ func TestTheCheckOfADeletedSegmentEndsAtOnce(t *testing.T) {
 		return l.TruncateFullyAndStartAt(50)
 	})
 	if pauses != 1 || err != nil || v.Damage != nil {
-		t.Errorf("got %d pauses, the error %v and the damage %v; want one pause", pauses, err, v.Damage)
+		t.Errorf("got %d pauses, the error %v and the corruption %v; want one pause", pauses, err, v.Damage)
 	}
 }

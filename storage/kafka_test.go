@@ -80,7 +80,7 @@ func openSample(t *testing.T, dir string, kept Kept) (*Log, OpenReport) {
 func TestKafkasDirectoryIsSound(t *testing.T) {
 	l, _ := openSample(t, copySample(t), Kept{RecoveryPoint: kafkaEnd, Clean: true})
 	if damages, reindexed := verifyAll(t, l); len(damages) > 0 || reindexed > 0 || len(l.currentSegments()) < 2 {
-		t.Errorf("found the damage %v and %d wrong indexes in %d segments; want no damage and no wrong index in at least 2 segments", damages, reindexed, len(l.currentSegments()))
+		t.Errorf("found the corruption %v and %d wrong indexes in %d segments; want no corruption and no wrong index in at least 2 segments", damages, reindexed, len(l.currentSegments()))
 	}
 	l.Abandon()
 }

@@ -24,7 +24,7 @@ var (
 	ErrCorrupt = segment.ErrCorrupt
 	// ErrDamaged is returned by an append to a log that is damaged below its recovery point. The
 	// log must first be truncated to the damaged offset, or below it.
-	ErrDamaged = errors.New("log damaged below its recovery point")
+	ErrDamaged = errors.New("log corrupt below its recovery point")
 )
 
 // Log is the record log of one partition. Whenever mu is free,

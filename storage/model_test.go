@@ -314,7 +314,7 @@ func (m *machine) powerCut(t *rapid.T) {
 	m.fs = m.fs.Crash(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
 	first := m.reopen(t)
 	if m.log.End() < durable {
-		t.Fatalf("log ends at %d after a power cut; want at least %d, which was durable (%+v)", m.log.End(), durable, first)
+		t.Fatalf("log ends at %d after a power loss; want at least %d, which was durable (%+v)", m.log.End(), durable, first)
 	}
 	m.cut(m.log.End())
 	if m.end < m.start {

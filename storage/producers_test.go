@@ -685,7 +685,7 @@ func TestADamagedIndexOfAbortedTransactionsIsRebuilt(t *testing.T) {
 				}
 			}
 			if damaged < 2 {
-				t.Fatalf("%d indexes of aborted transactions were damaged, want at least 2; files are %q", damaged, names)
+				t.Fatalf("%d indexes of aborted transactions were corrupt, want at least 2; files are %q", damaged, names)
 			}
 			l, _ = testLog(t, fs, k, Options{SegmentBytes: 1024})
 			checkAborted := func(when string) {

@@ -21,7 +21,7 @@ func readPastDamage(t *testing.T, l *Log, from wire.Offset, maxBytes int) (batch
 			continue
 		}
 		if err != nil || code != wire.ErrNone || len(b) == 0 {
-			t.Fatalf("a read from %d returns %d bytes, %s, %v; want batches or a damaged range", from, len(b), code, err)
+			t.Fatalf("a read from %d returns %d bytes, %s, %v; want batches or a corrupt range", from, len(b), code, err)
 		}
 		for ; len(b) > 0; b = b[batch.Header(b).Size():] {
 			batches, from = append(batches, b[:batch.Header(b).Size()]), batch.Header(b).NextOffset()
@@ -39,7 +39,7 @@ func TestAVerifiedReadReturnsNoDamage(t *testing.T) {
 	mustAppend(t, l, testBatch{valueBytes: 5, timestamp: 5000})
 	written, damages := readPastDamage(t, l, 0, 1<<20)
 	if len(damages) > 0 || !bytes.Equal(slices.Concat(written...), readAll(t, l, 0, l.End(), 1<<20)) {
-		t.Fatalf("a sound log has the damage %v, or other batches than Read returns", damages)
+		t.Fatalf("a sound log has the corruption %v, or other batches than Read returns", damages)
 	}
 	if b, _, err := l.ReadVerified(1, 1<<20, 3); err != nil || !bytes.Equal(b, slices.Concat(written[1:3]...)) {
 		t.Fatalf("a read of the offsets 1 and 2 returns %d bytes, %v; want their two batches", len(b), err)
@@ -53,7 +53,7 @@ func TestAVerifiedReadReturnsNoDamage(t *testing.T) {
 				return h.BaseOffset() < from || len(damages) > 0 && h.BaseOffset() >= damages[0].From && h.BaseOffset() < damages[0].To
 			})
 			if len(damages) > 1 || len(want) < len(written)-int(from)-2 || !bytes.Equal(slices.Concat(got...), slices.Concat(want...)) {
-				t.Fatalf("%s: bit %d of byte %d flipped: from offset %d, got %d batches and the damage %v; want %d batches as written, and at most two damaged", s.LogName, bit%8, bit/8, from, len(got), damages, len(want))
+				t.Fatalf("%s: bit %d of byte %d flipped: from offset %d, got %d batches and the corruption %v; want %d batches as written, and at most two corrupt", s.LogName, bit%8, bit/8, from, len(got), damages, len(want))
 			}
 			flipBit(t, fs, s.LogName, bit)
 		}

@@ -97,7 +97,7 @@ func TestAFlippedBitNeverChangesRebuiltState(t *testing.T) {
 			}
 			want, isReported := run(-1)
 			if isReported {
-				t.Fatal("a sound log was reported as damaged")
+				t.Fatal("a sound log was reported as corrupt")
 			}
 			position := 0
 			for _, b := range batches {
@@ -108,7 +108,7 @@ func TestAFlippedBitNeverChangesRebuiltState(t *testing.T) {
 				}
 				for bit := position * 8; bit < (position+checked)*8; bit++ {
 					if got, isReported := run(bit); !isReported && !reflect.DeepEqual(got, want) {
-						t.Fatalf("bit %d of byte %d flipped: no damage was reported, and the state is\n%+v, want\n%+v", bit%8, bit/8, got, want)
+						t.Fatalf("bit %d of byte %d flipped: no corruption was reported, and the state is\n%+v, want\n%+v", bit%8, bit/8, got, want)
 					}
 				}
 				position += size

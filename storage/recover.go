@@ -117,7 +117,7 @@ func (v *recovery) suspectUnlessTornTail(cutAt int, at segment.Boundary, end wir
 		case err != nil || isHole:
 			return err
 		case o != noOffset:
-			return l.suspect.markSuspectLocked(fmt.Sprintf("a valid batch at offset %d follows damage at %d", o, at.Offset))
+			return l.suspect.markSuspectLocked(fmt.Sprintf("a valid batch at offset %d follows corruption at %d", o, at.Offset))
 		}
 	}
 	return nil
@@ -264,7 +264,7 @@ func (v *recovery) scan(s *segment.Segment, w *segment.Writer, position, interva
 			return position, nil
 		}
 		v.damaged = true
-		if err := l.suspect.markDamagedLocked(v.next, fmt.Sprintf("damage at offset %d, below the recovery point %d: %v", v.next, v.point, err)); err != nil {
+		if err := l.suspect.markDamagedLocked(v.next, fmt.Sprintf("corruption at offset %d, below the recovery point %d: %v", v.next, v.point, err)); err != nil {
 			return position, err
 		}
 		nextValid, _, found, err := r.FindValidBatch(position, s.Base, v.next, 0)

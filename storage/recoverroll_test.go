@@ -28,6 +28,6 @@ func TestRecoveryCompletesASegmentThatEndsAtTheRecoveryPoint(t *testing.T) {
 	}
 	l, report := testLog(t, left, k, o)
 	if damages, reindexed := verifyAll(t, l); len(damages) > 0 || reindexed > 0 || report.Suspect != "" || l.End() != point {
-		t.Errorf("got damage %v, %d wrong indexes, the suspicion %q, and the end %d; want none, and the end %d", damages, reindexed, report.Suspect, l.End(), point)
+		t.Errorf("got corruption %v, %d wrong indexes, the suspicion %q, and the end %d; want none, and the end %d", damages, reindexed, report.Suspect, l.End(), point)
 	}
 }

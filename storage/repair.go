@@ -66,7 +66,7 @@ var (
 	// ErrNotSealed means that a segment cannot be repaired yet. One reason is that the segment is
 	// not sealed. But a sealed segment cannot be repaired either, as long as it has records that no
 	// checkpoint has covered, or that are at or above the high watermark.
-	ErrNotSealed = errors.New("the damaged segment cannot be replaced yet: it must be sealed, covered by a checkpoint, and below the high watermark")
+	ErrNotSealed = errors.New("the corrupt segment cannot be replaced yet: it must be sealed, covered by a checkpoint, and below the high watermark")
 	// ErrUnfit means that the records of another replica cannot replace the damaged ones.
 	ErrUnfit = errors.New("the records of the other replica do not fit")
 )

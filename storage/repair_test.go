@@ -104,7 +104,7 @@ func TestADamagedSegmentIsReplaced(t *testing.T) {
 				t.Fatalf("segment %d, %s: the records differ at byte %d", i, when, firstDifference(got, want))
 			}
 			if damages, reindexed := verifyAll(t, l); len(damages) > 0 || reindexed > 0 {
-				t.Fatalf("segment %d, %s: found damage %v, and %d wrong indexes; want none", i, when, damages, reindexed)
+				t.Fatalf("segment %d, %s: found corruption %v, and %d wrong indexes; want none", i, when, damages, reindexed)
 			}
 			if got, err := l.AbortedTransactions(0, l.End()); err != nil || len(got) != len(aborted) {
 				t.Fatalf("segment %d, %s: aborted transactions %v, %v; want %v", i, when, got, err, aborted)
@@ -244,7 +244,7 @@ func TestRepairBringsNoDeletedRecordsBack(t *testing.T) {
 		}
 		c.check("after the repair")
 		if damages, reindexed := verifyAll(t, c.log); len(damages) > 0 || reindexed > 0 {
-			t.Fatalf("seed %d: found damage %v, and %d wrong indexes; want none", seed, damages, reindexed)
+			t.Fatalf("seed %d: found corruption %v, and %d wrong indexes; want none", seed, damages, reindexed)
 		}
 	}
 }
@@ -284,7 +284,7 @@ func TestRepairFromAReplicaThatHasRemovedTombstones(t *testing.T) {
 			t.Fatalf("seed %d: after the repair the log has the values %v, want %v", seed, got, want)
 		}
 		if damages, reindexed := verifyAll(t, l); len(damages) > 0 || reindexed > 0 {
-			t.Fatalf("seed %d: found damage %v, and %d wrong indexes; want none", seed, damages, reindexed)
+			t.Fatalf("seed %d: found corruption %v, and %d wrong indexes; want none", seed, damages, reindexed)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestRepairDeletesWhatTheOtherReplicaHasDeleted(t *testing.T) {
 		}
 		damages, _ := verifyAll(t, l)
 		if err != nil || l.Start() != wantStart || len(damages) > 0 {
-			t.Fatalf("%s: Repair returned %v, and the log starts at %d with the damage %v; want no error, %d and no damage", name, err, l.Start(), damages, wantStart)
+			t.Fatalf("%s: Repair returned %v, and the log starts at %d with the corruption %v; want no error, %d and no corruption", name, err, l.Start(), damages, wantStart)
 		}
 		if !bytes.Equal(readAll(t, l, start, l.End(), 1<<20), readAll(t, other, start, l.End(), 1<<20)) {
 			t.Errorf("%s: the records from offset %d on differ from those of the other replica", name, start)

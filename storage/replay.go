@@ -125,7 +125,7 @@ func (l *Log) visitBatchesLocked(from, end wire.Offset, visit func(*logSegment, 
 			if at >= end {
 				return false, nil
 			}
-			return false, l.suspect.markDamagedLocked(at, fmt.Sprintf("damage at offset %d: %v", at, err))
+			return false, l.suspect.markDamagedLocked(at, fmt.Sprintf("corruption at offset %d: %v", at, err))
 		}
 		if err != nil {
 			return false, err

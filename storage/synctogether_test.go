@@ -68,7 +68,7 @@ func TestSyncTogether(t *testing.T) {
 	crashed := fs.Crash(rand.New(rand.NewPCG(1, 2)))
 	for i, l := range logsFor(t, crashed, keepers) {
 		if l.End() != ends[i] || l.Suspect() != "" {
-			t.Errorf("after a power cut, log %d ends at offset %d, and the reason why it is suspect is %q; want it to end at offset %d, and not to be suspect", i, l.End(), l.Suspect(), ends[i])
+			t.Errorf("after a power loss, log %d ends at offset %d, and the reason why it is suspect is %q; want it to end at offset %d, and not to be suspect", i, l.End(), l.Suspect(), ends[i])
 		}
 	}
 }

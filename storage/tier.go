@@ -161,7 +161,7 @@ func (p *opener) loadTier() error {
 	}
 	switch {
 	case found > 0 && valid == 0:
-		return l.suspect.markSuspectLocked(fmt.Sprintf("the files %s are damaged, so the records in the bucket are unknown", strings.Join(tierFiles, " and ")))
+		return l.suspect.markSuspectLocked(fmt.Sprintf("the files %s are corrupt, so the records in the bucket are unknown", strings.Join(tierFiles, " and ")))
 	case found == 0 && p.kept.Tier.IsSet:
 		return l.suspect.markSuspectLocked(fmt.Sprintf("the files %s are missing, so the records in the bucket are unknown", strings.Join(tierFiles, " and ")))
 	case valid == 1:

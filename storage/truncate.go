@@ -87,7 +87,7 @@ func (l *Log) cutPlaceLocked(s *logSegment, to wire.Offset) (segment.Boundary, e
 	case err != nil && !errors.Is(err, ErrCorrupt):
 		return segment.Boundary{}, err
 	case err != nil && damagedAt < to:
-		reason := fmt.Sprintf("damage at offset %d: %v", damagedAt, err)
+		reason := fmt.Sprintf("corruption at offset %d: %v", damagedAt, err)
 		return segment.Boundary{}, cmp.Or(l.suspect.markDamagedLocked(damagedAt, reason), fmt.Errorf("%w: %s", ErrDamaged, reason))
 	case containing != nil && containing.Position < sound.Position:
 		return *containing, nil

@@ -88,7 +88,7 @@ func TestEveryFlippedBitOfALogIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	if damages, reindexed := verifyAll(t, l); len(damages) > 0 || reindexed > 0 {
-		t.Fatalf("a sound log: found damage %v, and %d wrong indexes; want none", damages, reindexed)
+		t.Fatalf("a sound log: found corruption %v, and %d wrong indexes; want none", damages, reindexed)
 	}
 	for _, s := range l.currentSegments() {
 		bases := map[int64]wire.Offset{} // of the batches, by position
@@ -113,7 +113,7 @@ func TestEveryFlippedBitOfALogIsFound(t *testing.T) {
 		}
 	}
 	if damages, _ := verifyAll(t, l); len(damages) > 0 {
-		t.Errorf("all bits are as before: found damage %v, want none", damages)
+		t.Errorf("all bits are as before: found corruption %v, want none", damages)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestEveryFlippedBitOfAnIndexIsRepaired(t *testing.T) {
 				}
 				var b [batch.HeaderSize]byte
 				if _, readErr := slice.ReadInto(b[:]); err != nil || code != 0 || readErr != nil || batch.Header(b[:]).BaseOffset() != o {
-					t.Fatalf("bit %d of byte %d of %s flipped: a read from offset %d returned the batch at %d, %v, %v; want the right batch, or damage", bit%8, bit/8, suffix, o, batch.Header(b[:]).BaseOffset(), code, err)
+					t.Fatalf("bit %d of byte %d of %s flipped: a read from offset %d returned the batch at %d, %v, %v; want the right batch, or corruption", bit%8, bit/8, suffix, o, batch.Header(b[:]).BaseOffset(), code, err)
 				}
 				slice.Release()
 			}
@@ -204,7 +204,7 @@ func TestLostAndUnreadableSegmentsAreDamage(t *testing.T) {
 			}
 			damages, _ := verifyAll(t, l)
 			if len(damages) != 1 || damages[0].From < s.Base || damages[0].To != s.End() {
-				t.Errorf("found %+v, want damage up to offset %d", damages, s.End())
+				t.Errorf("found %+v, want corruption up to offset %d", damages, s.End())
 			}
 			readAll(t, l, s.End(), l.End(), 1<<20)
 			if replaced, err := l.Repair(s.Base, Repair{Limit: l.End(), Copy: copyFuncFor(t, other)}); !replaced || err != nil {
@@ -231,7 +231,7 @@ func TestACompactedLogIsSound(t *testing.T) {
 				}
 			}
 			if damages, reindexed := verifyAll(t, c.log); len(damages) > 0 || reindexed > 0 {
-				t.Fatalf("seed %d: found damage %v, and %d wrong indexes; want none", seed, damages, reindexed)
+				t.Fatalf("seed %d: found corruption %v, and %d wrong indexes; want none", seed, damages, reindexed)
 			}
 		}
 	}

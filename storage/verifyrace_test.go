@@ -36,6 +36,6 @@ func TestASegmentThatIsBeingReplacedIsNotDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	if checker.Wait(); found.Damage != nil || !hasBegun {
-		t.Errorf("the check ran: %v, and found %+v; want that it ran and found no damage", hasBegun, found.Damage)
+		t.Errorf("the check ran: %v, and found %+v; want that it ran and found no corruption", hasBegun, found.Damage)
 	}
 }

@@ -77,7 +77,7 @@ func TestNoFlippedBitIsServed(t *testing.T) {
 				}
 			}
 			if v, _, _ := l.VerifySegment(s.Base, nil); v.Damage == nil {
-				t.Fatalf("bit %d of byte %d: the scrubber finds no damage", bit%8, bit/8)
+				t.Fatalf("bit %d of byte %d: the scrubber finds no corruption", bit%8, bit/8)
 			}
 			flipBit(t, fs, s.LogName, bit)
 		}
@@ -96,10 +96,10 @@ func TestTheBatchesBeforeAndBehindACorruptOneAreServed(t *testing.T) {
 		size := int(l.Size()) / 3
 		flipBit(t, fs, SegmentFile(l.Dir(), 0), (2*size-10)*8)
 		if got, err := serve(t, l, 0, 8<<20); len(got) != size || !IsDamage(err) {
-			t.Errorf("a read from the start got %d bytes and %v, want %d and damage", len(got), err, size)
+			t.Errorf("a read from the start got %d bytes and %v, want %d and corruption", len(got), err, size)
 		}
 		if got, err := serve(t, l, 2, 8<<20); len(got) != size || err != nil {
-			t.Errorf("a read behind the damage got %d bytes and %v, want %d", len(got), err, size)
+			t.Errorf("a read behind the corruption got %d bytes and %v, want %d", len(got), err, size)
 		}
 	})
 }

@@ -26,7 +26,7 @@ func Authority(dir string) ([]byte, error) {
 	name := filepath.Join(dir, authorityName)
 	b, err := readFile(name)
 	if err != nil {
-		return nil, fmt.Errorf("read the authority of the cluster: %w", err)
+		return nil, fmt.Errorf("read the CA of the cluster: %w", err)
 	}
 	if info, err := os.Stat(name); err == nil && info.Mode().Perm()&0o007 != 0 {
 		return nil, fmt.Errorf("%s can be read by every user of this machine, and has the key that issues the nodes' certificates; run chmod o-rwx %s", name, name)
@@ -40,12 +40,12 @@ func (d *Dir) KeepAuthority(authority []byte) error {
 	name := filepath.Join(d.Path, authorityName)
 	if authority == nil {
 		if err := os.Remove(name); err != nil && !os.IsNotExist(err) {
-			return fmt.Errorf("remove the authority of an interrupted start: %w", err)
+			return fmt.Errorf("remove the CA of an interrupted start: %w", err)
 		}
 		return nil
 	}
 	if err := vfs.WritePrivateFile(name, authority); err != nil {
-		return fmt.Errorf("keep the authority of the cluster: %w", err)
+		return fmt.Errorf("keep the CA of the cluster: %w", err)
 	}
 	return nil
 }

@@ -203,5 +203,5 @@ func TestATokenIsMadeFromTheDirectory(t *testing.T) {
 		t.Errorf("token %+v (%v), want cluster %s, the secret, and seed 127.0.0.1:9094", got, err, d.Cluster)
 	}
 	_, err = ParseToken(token.String()[:30])
-	wantError(t, err, "the token is damaged")
+	wantError(t, err, "the token is corrupt")
 }

@@ -111,10 +111,10 @@ func openIdentity(dir string, foundsCluster bool, joinedCluster string, broker w
 	if raw == nil {
 		switch {
 		case hasLog:
-			return nil, fmt.Errorf("data directory %s has a metadata log and no meta.json: it was damaged. Restore meta.json, or move the directory away and run 'kraftgo init' or 'kraftgo join' again", dir)
+			return nil, fmt.Errorf("data directory %s has a metadata log and no meta.json: it was corrupt. Restore meta.json, or move the directory away and run 'kraftgo init' or 'kraftgo join' again", dir)
 		case joinedCluster == "" && !foundsCluster:
-			return nil, fmt.Errorf("data directory %s holds no node: run 'kraftgo init --data %s' to found a cluster in it, or 'kraftgo join --data %s --seed HOST:PORT' to join one. "+
-				"If a broker of a running cluster has lost this directory, do not found another: join with --broker-id ID --replace", dir, escape.Word(dir), escape.Word(dir))
+			return nil, fmt.Errorf("data directory %s holds no node: run 'kraftgo init --data %s' to create a cluster in it, or 'kraftgo join --data %s --seed HOST:PORT' to join one. "+
+				"If a broker of a running cluster has lost this directory, do not create another: join with --broker-id ID --replace", dir, escape.Word(dir), escape.Word(dir))
 		}
 		if err := checkNoPartitions(filepath.Join(dir, logsName)); err != nil {
 			return nil, err
@@ -126,7 +126,7 @@ func openIdentity(dir string, foundsCluster bool, joinedCluster string, broker w
 	}
 	id := &Identity{}
 	if err := format.ParseJSON(raw, id); err != nil {
-		return nil, fmt.Errorf("%s is damaged (%w). Restore it, or move the directory away and run 'kraftgo init' or 'kraftgo join' again", filepath.Join(dir, identityName), err)
+		return nil, fmt.Errorf("%s is corrupt (%w). Restore it, or move the directory away and run 'kraftgo init' or 'kraftgo join' again", filepath.Join(dir, identityName), err)
 	}
 	switch {
 	case id.Format > formatVersion:
@@ -136,7 +136,7 @@ func openIdentity(dir string, foundsCluster bool, joinedCluster string, broker w
 		if _, err := os.Stat(filepath.Join(dir, authorityName)); err == nil {
 			secureFlag = " --secure"
 		}
-		return nil, fmt.Errorf("data directory %s is half-founded: an init in it was cut short before the cluster existed. It holds no client data: remove it and run 'kraftgo init%s --data %s' again", dir, secureFlag, escape.Word(dir))
+		return nil, fmt.Errorf("data directory %s is half-created: an init in it was cut short before the cluster existed. It holds no client data: remove it and run 'kraftgo init%s --data %s' again", dir, secureFlag, escape.Word(dir))
 	case joinedCluster != "" && id.Broker >= 0:
 		return nil, fmt.Errorf("data directory %s already holds broker %d of cluster %s; start it with 'kraftgo start --data %s', or join with a new directory", dir, id.Broker, id.Cluster, escape.Word(dir))
 	case joinedCluster != "" && id.Cluster != joinedCluster:
@@ -149,7 +149,7 @@ func openIdentity(dir string, foundsCluster bool, joinedCluster string, broker w
 		return nil, fmt.Errorf("data directory %s belongs to broker %d, and broker.id says %d; a directory keeps its broker id: remove the setting, or give another directory", dir, id.Broker, broker)
 	}
 	if _, err := wire.ParseUUID(id.Directory); err != nil {
-		return nil, fmt.Errorf("%s is damaged: directory: %w", filepath.Join(dir, identityName), err)
+		return nil, fmt.Errorf("%s is corrupt: directory: %w", filepath.Join(dir, identityName), err)
 	}
 	id.Generation++
 	return id, nil

@@ -61,10 +61,10 @@ func openStopped(path string, inquire Inquire) (*Recovery, error) {
 func (r *Recovery) decodeAndRestore(identity []byte) (err error) {
 	d := r.dir
 	if err := format.ParseJSON(identity, &d.Identity); err != nil {
-		return fmt.Errorf("%s is damaged: %w", filepath.Join(d.Path, identityName), err)
+		return fmt.Errorf("%s is corrupt: %w", filepath.Join(d.Path, identityName), err)
 	}
 	if d.ID, err = wire.ParseUUID(d.Directory); err != nil {
-		return fmt.Errorf("%s is damaged: directory: %w", filepath.Join(d.Path, identityName), err)
+		return fmt.Errorf("%s is corrupt: directory: %w", filepath.Join(d.Path, identityName), err)
 	}
 	switch {
 	case d.Format > formatVersion:

@@ -80,7 +80,7 @@ func TestTheOnlyVoterIsRecoveredIfItIsDamaged(t *testing.T) {
 		if hasQuorum {
 			wantError(t, err, ErrQuorumLives.Error(), "'Corrupt metadata'")
 		} else if err != nil || report.Damage == nil {
-			t.Errorf("report %+v, %v; want the damage, and no error", report, err)
+			t.Errorf("report %+v, %v; want the corruption, and no error", report, err)
 		}
 	}
 }

@@ -141,7 +141,7 @@ func (r *Recovery) Report(ctx context.Context) (RecoveryReport, error) {
 	}
 	err := out.checkLost(r.dir.Path, r.dir.ID, m.HistoryID())
 	if err != nil && out.Damage != nil {
-		err = fmt.Errorf("%w. If it stops because its metadata is damaged, see 'Corrupt metadata' in 'kraftgo manual repair'", err)
+		err = fmt.Errorf("%w. If it stops because its metadata is corrupt, see 'Corrupt metadata' in 'kraftgo manual repair'", err)
 	}
 	return out, err
 }

@@ -49,7 +49,7 @@ func MakeToken(dir string, seeds []string) (t Token, err error) {
 		return t, fmt.Errorf("data directory %s holds no node; give the data directory of a node that belongs to the cluster", dir)
 	}
 	if err := json.Unmarshal(raw, id); err != nil {
-		return t, fmt.Errorf("%s is damaged: %w", filepath.Join(dir, identityName), err)
+		return t, fmt.Errorf("%s is corrupt: %w", filepath.Join(dir, identityName), err)
 	}
 	t = Token{Cluster: id.Cluster, Seeds: seeds}
 	if len(seeds) == 0 {
@@ -122,7 +122,7 @@ func ParseToken(s string) (t Token, err error) {
 		err = json.Unmarshal(b, &t)
 	}
 	if err != nil || t.Cluster == "" || len(t.Seeds) == 0 {
-		return Token{}, errors.New("the token is damaged: copy it whole, as 'kraftgo cluster token' printed it")
+		return Token{}, errors.New("the token is corrupt: copy it whole, as 'kraftgo cluster token' printed it")
 	}
 	return t, nil
 }

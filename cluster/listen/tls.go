@@ -67,14 +67,14 @@ var certificateAlerts = []tls.AlertError{42, 43, 44, 45, 46, 48, 111, 113, 114, 
 func handshakeFault(err error) string {
 	var unverified *tls.CertificateVerificationError
 	if errors.As(err, &unverified) && len(unverified.UnverifiedCertificates) > 0 {
-		return fmt.Sprintf("the client's certificate (%.100s) is refused: %v; ssl.truststore.location has the authorities that this listener trusts",
+		return fmt.Sprintf("the client's certificate (%.100s) is refused: %v; ssl.truststore.location has the CAs that this listener trusts",
 			unverified.UnverifiedCertificates[0].Subject, unverified.Err)
 	}
 	// A client reports with an alert why it ends the handshake. OpenSSL sends it before it begins
 	// to encrypt, and the TLS library reports that as a damaged record.
 	var alert *net.OpError
 	if errors.As(err, &alert) && (socket.ReceivedAlert(err, certificateAlerts...) || socket.SentAlert(err, alertBadRecordMAC)) {
-		return "the client refuses the certificate of this listener (" + alert.Err.Error() + "): it must trust the authority that issued the certificate, and connect by a name that the certificate has"
+		return "the client refuses the certificate of this listener (" + alert.Err.Error() + "): it must trust the CA that issued the certificate, and connect by a name that the certificate has"
 	}
 	return "TLS handshake failed: " + err.Error()
 }

@@ -274,7 +274,7 @@ func (c *partitionCopy) confirmPlace(list []batch.Header, isUnsure bool) bool {
 	case len(list) == 0:
 		return false // the response had no room for the batch, or the source is silent
 	case list[0].BaseOffset() != c.unsure.BaseOffset() || list[0].CRC() != c.unsure.CRC():
-		c.failForDamage(fmt.Sprintf("the source has sent two different batches for offset %d; one of them may have damaged offsets", c.unsure.LastOffset()))
+		c.failForDamage(fmt.Sprintf("the source has sent two different batches for offset %d; one of them may have corrupt offsets", c.unsure.LastOffset()))
 		return false
 	}
 	c.unsure = nil
@@ -398,7 +398,7 @@ func batchesOf(slice *storage.Slice, from wire.Offset) ([]batch.Header, error) {
 	}
 	list, _, err := wholeBatches(records, from)
 	if err != nil {
-		return nil, fmt.Errorf("the records from offset %d on are damaged here", from)
+		return nil, fmt.Errorf("the records from offset %d on are corrupt here", from)
 	}
 	return list, nil
 }
@@ -476,7 +476,7 @@ func (c *partitionCopy) silence() string {
 	case c.silentSince.IsZero() || time.Since(c.silentSince) < SilenceDelay:
 		return ""
 	case c.isPastEnd:
-		return fmt.Sprintf("the source sends a damaged batch, with offsets past its end %d", c.sourceEnd)
+		return fmt.Sprintf("the source sends a corrupt batch, with offsets past its end %d", c.sourceEnd)
 	}
 	return silenceText(c.fetchOffset(), c.sourceEnd, c.partition.Settings().Compact)
 }

@@ -32,7 +32,7 @@ func wholeBatches(records []byte, from wire.Offset) (list []batch.Header, size i
 			err = fmt.Errorf("a batch has the offsets %d to %d", h.BaseOffset(), h.LastOffset())
 		}
 		if err != nil {
-			return nil, 0, fmt.Errorf("the source has sent damaged records after offset %d: %w", max(from, next), err)
+			return nil, 0, fmt.Errorf("the source has sent corrupt records after offset %d: %w", max(from, next), err)
 		}
 		list, size, next = append(list, h), size+len(h), h.NextOffset()
 	}

@@ -150,7 +150,7 @@ func (s *Service) planGroupSettings(m *metadata.Image, d *definition, theirs map
 		records = append(append(records, control.NoteLetterAuthor(m, resource, records[before:], author)...), notes...)
 		if strings.EqualFold(theirs[group][config.DeadLettersCopy], "true") && d.ACLs &&
 			(len(records) > before || control.LetterAuthorOf(m, group) == author) {
-			omit("the right to copy records into its dead letters: where ACLs are enforced, they have content only from topics that %s may read, "+
+			omit("the permission to copy records into its dead letters: where ACLs are enforced, they have content only from topics that %s may read, "+
 				"until a user turns %s off and on", author.Principal, config.DeadLettersCopy)
 		}
 	}

@@ -31,7 +31,7 @@ func loginCipher(secret []byte) cipher.AEAD {
 	return aead
 }
 
-var errNoSecret = errors.New("this cluster has no secret with which to encrypt the source's password or key, and any host that reaches its nodes could read them. Stop all nodes and start them with the same --secret-file, or found a cluster with 'kraftgo init --secure'")
+var errNoSecret = errors.New("this cluster has no secret with which to encrypt the source's password or key, and any host that reaches its nodes could read them. Stop all nodes and start them with the same --secret-file, or create a cluster with 'kraftgo init --secure'")
 
 // sealLogin returns the stored form of the login of a mirror.
 func sealLogin(ring *secrets.Ring, mirror string, login map[string]string) (string, error) {
@@ -40,7 +40,7 @@ func sealLogin(ring *secrets.Ring, mirror string, login map[string]string) (stri
 	case len(login) == 0:
 		return "", nil
 	case len(text) > maxLoginBytes:
-		return "", fmt.Errorf("the login has %d bytes with its certificates, and at most %d are stored: use a trust store with only the source's authority", len(text), maxLoginBytes)
+		return "", fmt.Errorf("the login has %d bytes with its certificates, and at most %d are stored: use a trust store with only the source's CA", len(text), maxLoginBytes)
 	case secret == nil && clientlogin.HasSecret(login):
 		return "", errNoSecret
 	case secret == nil:

@@ -130,7 +130,7 @@ func (s *Service) settingsFor(m *metadata.Image, d *definition, topic string, th
 				omit("%s=%s: %s", name, v.value, k.WhyNotCopied)
 			}
 		case k.Mirror == config.CopyWithRegistry && d.Registry == "":
-			omit("%s=%s: the settings for the validation of records are carried only with --registry", name, v.value)
+			omit("%s=%s: the settings for the validation of records are copied only with --registry", name, v.value)
 		case k.Check(v.value) != nil:
 			keep(name)
 			omit("%s=%s: %v", name, v.value, k.Check(v.value))

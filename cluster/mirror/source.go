@@ -78,7 +78,7 @@ func sourceError(doing string, err error) error {
 	case errors.As(err, &closed):
 		next = "; --from-config takes the settings for TLS and the login"
 	case isDenial(err):
-		next = "; grant the mirror's user that right at the source"
+		next = "; grant the mirror's user that permission at the source"
 	case !errors.As(err, &code):
 		next = "; the brokers here must reach the addresses of --from, and all that the source advertises"
 	}

@@ -181,7 +181,7 @@ func (s *source) findHiddenGroups(ctx context.Context, d *definition) ([]operate
 	request := &kmsg.DescribeGroupsRequest{Groups: []string{"kraftgo-mirror-" + d.name + "-probe"}}
 	response, err := request.RequestWith(ctx, s.client.Broker(int(brokers.Brokers[rand.IntN(len(brokers.Brokers))].NodeID)))
 	if err != nil || len(response.Groups) == 0 || response.Groups[0].ErrorCode != kerr.GroupAuthorizationFailed.Code {
-		return nil, sourceError("check the right to describe groups", err)
+		return nil, sourceError("check the permission to describe groups", err)
 	}
 	return []operate.MirrorOmitted{{Kind: "group", Reason: "the mirror's user lacks Describe on some or all groups, so the source may have some that it does not list, and that get no offsets here; " +
 		"grant Describe on all groups, or name those that matter with --groups 'a|b'"}}, nil

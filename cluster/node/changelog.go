@@ -134,5 +134,5 @@ func (n *Node) leadershipLossReason(term wire.Term) string {
 	if now := n.quorum.Term(); now > term {
 		return fmt.Sprintf("another node stands for election, or was elected, in term %d", now)
 	}
-	return "it has handed over, or has not reached a majority of the voters in time"
+	return "it has stepped down, or has not reached a majority of the voters in time"
 }

@@ -54,9 +54,9 @@ func (n *Node) checkNode(other rpc.Identity) error {
 	case b == nil:
 		return nil
 	case uint64(other.Generation) < b.Generation:
-		return fmt.Errorf("broker %d has registered generation %d of its directory, and the refused node has generation %d: the refused node runs from an older copy of the directory. Remove the copy, or let the node join with a new directory", b.Broker, b.Generation, other.Generation)
+		return fmt.Errorf("broker %d has registered generation %d of its directory, and the refused node has generation %d: the refused node runs from a stale snapshot of the directory. Remove the copy, or let the node join with a new directory", b.Broker, b.Generation, other.Generation)
 	case uint64(other.Generation) == b.Generation && other.Nonce != b.Nonce:
-		return fmt.Errorf("broker %d has registered generation %d of its directory from another process: two nodes run from copies of one directory, or the refused node runs from an older copy. Stop it, remove its copy, and let it join with a new directory: see 'Replace a node' in 'kraftgo manual repair'", b.Broker, b.Generation)
+		return fmt.Errorf("broker %d has registered generation %d of its directory from another process: two nodes run from copies of one directory, or the refused node runs from a stale snapshot. Stop it, remove its copy, and let it join with a new directory: see 'Replace a node' in 'kraftgo manual repair'", b.Broker, b.Generation)
 	}
 	return nil
 }

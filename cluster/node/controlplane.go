@@ -86,7 +86,7 @@ func (n *Node) openMetadata() (err error) {
 		return err
 	}
 	if damage != nil {
-		n.log.Warn("metadata that was fetched from other nodes is damaged, and is fetched again", "reason", damage)
+		n.log.Warn("metadata that was fetched from other nodes is corrupt, and is fetched again", "reason", damage)
 	}
 	addresses := &calls.Addresses{Self: n.dir.ID, Image: n.metadata.Image, Members: n.members, Seeds: n.seeds.Members}
 	n.connections.listener = rpc.Listen(n.sockets.Internal, n.connectionOptions())

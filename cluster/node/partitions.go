@@ -92,7 +92,7 @@ func (n *Node) openStorage() error {
 	})
 	s, report, err := n.partitions.directories.Open(dir)
 	if errors.Is(err, storage.ErrCorrupt) {
-		return fmt.Errorf("%w: 'kraftgo storage check %s' finds the damage, and 'kraftgo storage repair' fixes it", err, escape.Argument(n.config.Data))
+		return fmt.Errorf("%w: 'kraftgo storage check %s' finds the corruption, and 'kraftgo storage repair' fixes it", err, escape.Argument(n.config.Data))
 	}
 	if err != nil {
 		return err
@@ -253,7 +253,7 @@ func (n *Node) reportBadRecords(p *replica.Partition, leader wire.BrokerID, at w
 	}
 	go func() { // ends after the timeout of the call at the latest
 		if err := n.connections.client.RequestLogCheck(n.run.ctx, b, p.ID, at); err != nil {
-			n.log.Info("could not notify a partition leader of damaged records", "partition", p.Name, "leader", leader, "error", err)
+			n.log.Info("could not notify a partition leader of corrupt records", "partition", p.Name, "leader", leader, "error", err)
 		}
 	}()
 }

@@ -53,7 +53,7 @@ func (n *Node) findWeakness(m *metadata.Image, isUrgent bool) error {
 	err := n.last.CheckNewNode(m, n.sockets.Endpoints, isUrgent)
 	switch {
 	case err != nil && control.WasFoundedSecure(m):
-		return fmt.Errorf("%w. The cluster was founded with --secure, so a token of 'kraftgo cluster token' has all that the node needs to log clients in", err)
+		return fmt.Errorf("%w. The cluster was created with --secure, so a token of 'kraftgo cluster token' has all that the node needs to log clients in", err)
 	case err != nil || isUrgent || !m.IsOpen(metadata.GateSafeguards):
 		return err
 	}

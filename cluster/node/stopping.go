@@ -96,7 +96,7 @@ func (n *Node) transferQuorum() {
 	// A voter whose broker has no session yet is still better than an election timeout.
 	if status, err := n.quorum.Status(); err == nil && status.SelfLeads && len(status.Members) > 1 {
 		if err := n.quorum.Transfer(); err != nil {
-			n.log.Info("could not hand over the leadership of the quorum", "error", err)
+			n.log.Info("could not transfer the leadership of the quorum", "error", err)
 		}
 	}
 }

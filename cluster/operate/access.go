@@ -200,7 +200,7 @@ func (c *Client) IsRestricted(ctx context.Context) (bool, error) {
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}
 	if err != nil {
-		return false, WrapError("ask for the rights on the cluster", err)
+		return false, WrapError("ask for the permissions on the cluster", err)
 	}
 	operations := response.ClusterAuthorizedOperations // negative: the broker has not computed them
 	return operations >= 0 && operations&(1<<kmsg.ACLOperationAlter) == 0, nil

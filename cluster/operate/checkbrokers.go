@@ -90,7 +90,7 @@ func (f *findings) assessBrokerSettings(o *Observations, id int32, settings valu
 	least, ok := settings.number(minInSyncSetting)
 	switch {
 	case ok && least > replicas:
-		add(Warning, "default-min-isr-too-high", "min.insync.replicas is higher than the number of replicas of new topics with default settings",
+		add(Warning, "default-min-isr-too-high", "min.insync.replicas is higher than the replication factor of new topics with default settings",
 			fmt.Sprintf("it is %d, and default.replication.factor is %d: %s", least, replicas, whyMinInSyncTooHigh), fmt.Sprintf("'kraftgo config set brokers min.insync.replicas=%d'", max(1, replicas-1)))
 	case replicas == 1 && len(o.Brokers) > 2:
 		add(Note, "default-single-replica", "new topics have one replica, unless a request asks for more",

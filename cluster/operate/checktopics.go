@@ -67,7 +67,7 @@ const whyMinInSyncTooHigh = "producers with acks=all can write only while all re
 
 var topicRules = []topicRule{
 	{
-		kind: "min-isr-too-high", severity: Warning, text: "min.insync.replicas is higher than the number of replicas in %s",
+		kind: "min-isr-too-high", severity: Warning, text: "min.insync.replicas is higher than the replication factor in %s",
 		why: whyMinInSyncTooHigh,
 		breaks: func(_ *Observations, t values, replicas int64) bool {
 			least, ok := t.number(minInSyncSetting)
@@ -78,7 +78,7 @@ var topicRules = []topicRule{
 		},
 	}, {
 		kind: "min-isr-equals-replicas", severity: Warning, text: "while any one broker is down, producers with acks=all may not be able to write to %s",
-		why: "min.insync.replicas is as high as the number of replicas",
+		why: "min.insync.replicas is as high as the replication factor",
 		breaks: func(_ *Observations, t values, replicas int64) bool {
 			least, ok := t.number(minInSyncSetting)
 			return ok && least == replicas && replicas > 1

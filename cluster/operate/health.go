@@ -377,7 +377,7 @@ func (h *Health) assessVersions(s *Survey) {
 			Next: "'kraftgo cluster upgrade finalize', once you are sure that you will not go back to the older version"}
 		if len(s.UnprotectedTopics) > 0 {
 			p.Topics = s.UnprotectedTopics
-			p.Text += ". The finalize completes the protection of compacted topics against deleted keys and aborted records that come back: " + FormatNames(p.Topics)
+			p.Text += ". Finalizing completes the protection of compacted topics against deleted keys and aborted records that come back: " + FormatNames(p.Topics)
 			p.Next += ". Then 'kraftgo topic compare' finds replicas that differ already"
 		}
 		h.add(p)

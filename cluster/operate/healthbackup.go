@@ -62,7 +62,7 @@ func (c *Client) backupStatus(ctx context.Context, brokers []*Broker) (backupsta
 	}
 	calls.Wait()
 	if len(byBroker) == 0 {
-		return backupstatus.Status{}, refuse("no broker reports a backup: that needs kraftgo 0.4, and the right describe-configs on the cluster")
+		return backupstatus.Status{}, refuse("no broker reports a backup: that needs kraftgo 0.4, and the permission describe-configs on the cluster")
 	}
 	return backupstatus.Merge(byBroker), nil
 }
@@ -83,18 +83,18 @@ func (h *Health) assessBackup(byBroker map[int32]backupstatus.Status) {
 			Why: escape.Line(status.SweepProblem), Next: "check that the controller may read, list and delete in the bucket"})
 	} else if status.SweepHeld != "" {
 		h.Notes = append(h.Notes, Problem{Kind: BackupNotSwept, Severity: Note, Broker: NoBroker, Text: escape.Line(status.SweepHeld),
-			Next: "bring that object back from the bucket's versions. Otherwise they go a window after the partition was uploaded again, or trimmed past it"})
+			Next: "bring that object back from the bucket's versions. Otherwise they go one retention window after the partition was uploaded again, or trimmed past it"})
 	}
 	if status.TieringProblem != "" {
 		h.Problems = append(h.Problems, Problem{Kind: TieringBehind, Severity: Warning, Broker: NoBroker, Text: escape.Line(status.TieringProblem), Next: "'kraftgo manual tiering' says what can hold the files back, and what to do about an object that cannot be read"})
 	}
 	if marks := status.Marks; len(marks) > 0 && status.Now.Sub(marks[0].Time).Milliseconds() > status.WindowMs {
 		name := escape.Line(marks[0].Name)
-		h.Notes = append(h.Notes, Problem{Kind: BackupHeld, Severity: Note, Broker: NoBroker, Text: "the mark " + name + " is older than the window of the backup, so the bucket only grows",
+		h.Notes = append(h.Notes, Problem{Kind: BackupHeld, Severity: Note, Broker: NoBroker, Text: "the mark " + name + " is older than the backup's retention window, so the bucket only grows",
 			Next: "'kraftgo bucket unmark " + escape.Argument(marks[0].Name) + "' lets old points go"})
 	} else if status.KeepsOldPoints() {
-		h.Notes = append(h.Notes, Problem{Kind: BackupNotSwept, Severity: Note, Broker: NoBroker, Text: "the backup keeps restore points that are older than twice its window",
-			Next: "after an outage or clock skew, they go within one window. Otherwise check that the controller may list the bucket, and that it takes consistent restore points"})
+		h.Notes = append(h.Notes, Problem{Kind: BackupNotSwept, Severity: Note, Broker: NoBroker, Text: "the backup keeps restore points that are older than twice its retention window",
+			Next: "after an outage or clock skew, they go within one retention window. Otherwise check that the controller may list the bucket, and that it takes consistent restore points"})
 	}
 	h.assessGivenUp(status.GivenUp)
 	if status.IsOffSinceRestore {

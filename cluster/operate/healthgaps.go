@@ -50,7 +50,7 @@ func reportSubject(name string) subject {
 
 var (
 	errOlderBroker = errors.New("an older version of kraftgo does not report that")
-	errNoSetting   = errors.New("no broker has returned the setting, which needs the right describe-configs on the topics")
+	errNoSetting   = errors.New("no broker has returned the setting, which needs the permission describe-configs on the topics")
 )
 
 // gap is a subject that was not checked, with the reason.
@@ -75,7 +75,7 @@ func (g *gaps) add(s subject, broker int32, err error) {
 	key := gap{s.name, escape.Line(err.Error()), "check again; if this stays, look for errors in the logs of the brokers"}
 	switch {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed):
-		key.why = "the user of this client lacks a right"
+		key.why = "the user of this client lacks a permission"
 		key.next = s.grant + " allows it"
 	case errors.Is(err, errNoSetting):
 		key.next = s.grant + " allows it"

@@ -17,7 +17,7 @@ func (h *Health) assessGivenUp(list []backupstatus.GivenUp) {
 	}
 	h.Notes = append(h.Notes, Problem{
 		Kind: TierGivenUp, Severity: Note, Broker: NoBroker,
-		Text: "leaders have gone on without tiered records, which the bucket keeps only for the window of the backup: " + FormatNames(names),
+		Text: "leaders have gone on without tiered records, which the bucket keeps only for the backup's retention window: " + FormatNames(names),
 		Next: fmt.Sprintf("'kraftgo topic restore --point %d --as COPY %s' brings them back, and 'kraftgo bucket status --format json' has the points of all", list[0].Point, escape.Argument(list[0].Topic)),
 	})
 }

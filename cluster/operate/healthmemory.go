@@ -33,8 +33,8 @@ func memoryProblem(broker int32, s bounds.Status) Problem {
 		p.Text += fmt.Sprintf(": user %s at %s has lately asked for %d %% of the new ones", escape.Word(s.Top.User), escape.Word(s.Top.Address), s.TopPercent)
 	}
 	if !s.IsEnforced {
-		p.Why += ". No bound is set, so the node can run out of memory"
-		p.Next = s.Remedy + ". 'kraftgo config set brokers cluster.memory.percent=50' sets a bound"
+		p.Why += ". No limit is set, so the node can run out of memory"
+		p.Next = s.Remedy + ". 'kraftgo config set brokers cluster.memory.percent=50' sets a limit"
 	}
 	return p
 }

@@ -64,9 +64,9 @@ func (h *Health) assessSettings(s *Survey) {
 	}
 	if lost := reporting(config.ProtectionLost); len(lost) > 0 {
 		h.add(Problem{Kind: ProtectionLost, Severity: Warning, Broker: NoBroker,
-			Text: "the cluster was founded with --secure, but these brokers let every client that logs in do everything: " + FormatIDs(lost),
+			Text: "the cluster was created with --secure, but these brokers let every client that logs in do everything: " + FormatIDs(lost),
 			Why:  "a config request has removed cluster.acls from the defaults of all brokers, which kraftgo 0.2 allowed",
-			Next: "grant the users their rights, and then restart each of these brokers once with --set cluster.acls=enforced"})
+			Next: "grant the users their permissions, and then restart each of these brokers once with --set cluster.acls=enforced"})
 	}
 	for _, p := range comparedProperties {
 		byValue := map[string][]int32{}

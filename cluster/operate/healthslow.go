@@ -48,7 +48,7 @@ func (h *Health) assessAside(s *Survey, b *Broker) {
 var exemptionTexts = map[control.Exemption]string{
 	control.ExemptBusy:      "it has much more work than the others",
 	control.ExemptOff:       "that is turned off on the controller: 'kraftgo config set brokers cluster.slow.aside.enable=true' turns it on, unless that broker has a value of its own",
-	control.ExemptNeeded:    "too few other brokers are sound",
+	control.ExemptNeeded:    "too few other brokers are healthy",
 	control.ExemptInherited: "it became slow when it took over from another slow broker, so the load may be too high for any",
 }
 
@@ -63,7 +63,7 @@ func (h *Health) assessSpeed(id int32, status measure.SpeedStatus) {
 	if status.IsStuck {
 		h.add(Problem{Kind: ControllerStuck, Severity: Critical, Broker: id,
 			Text: fmt.Sprintf("changes of the metadata do not end on the controller, broker %d", id),
-			Why:  "it could not hand over to a sounder voter. A broker that fails now is not replaced",
+			Why:  "it could not step down for a healthier voter. A broker that fails now is not replaced",
 			Next: "check the disks of the voters. If these work, restart that broker"})
 	}
 	for _, slow := range status.Slow {

@@ -158,7 +158,7 @@ func (d LogDir) compactionNotes() []Problem {
 		partitions := []TopicPartition{f.TopicPartition}
 		out = append(out, Problem{Kind: PartitionsUncleanable, Severity: Note, Broker: d.Broker, Partitions: partitions,
 			Text: fmt.Sprintf("broker %d cannot compact %s, which grows there: %s", d.Broker, formatPartitions(partitions), f.Reason),
-			Next: "the broker goes on by itself when a full disk has free space for the new segment, or damaged records are repaired. Otherwise remove the cause, and restart the broker"})
+			Next: "the broker goes on by itself when a full disk has free space for the new segment, or corrupt records are repaired. Otherwise remove the cause, and restart the broker"})
 	}
 	return out
 }

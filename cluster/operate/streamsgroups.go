@@ -121,7 +121,7 @@ func (c *Client) whyNotReady(ctx context.Context, t *kmsg.StreamsGroupDescribeRe
 		return "These source topics do not exist: " + names + ". Create them."
 	}
 	if names := missing(internal); names != "" {
-		return "These internal topics could not be created: " + names + ". The application may lack the right to create them, or the partition counts of a join may differ. " + seeLog
+		return "These internal topics could not be created: " + names + ". The application may lack the permission to create them, or the partition counts of a join may differ. " + seeLog
 	}
 	var counts []string
 	for _, topic := range found.Sorted() {

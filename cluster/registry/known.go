@@ -82,7 +82,7 @@ func (c *call) readableSchema(tx *store.Tx, kind, value string) (*store.Schema, 
 	for _, s := range found {
 		for v := range tx.Uses(s.ID, "") {
 			c.s.opts.Access.LogDenial(c.Caller, auth.Read, topicOf(v.Subject))
-			return nil, "", failure(subjects.CodeForbidden, "%s may read no subject that has schema %s. That needs the right READ or WRITE on the subject's topic.", c.Caller.Principal, value)
+			return nil, "", failure(subjects.CodeForbidden, "%s may read no subject that has schema %s. That needs the permission READ or WRITE on the subject's topic.", c.Caller.Principal, value)
 		}
 	}
 	return nil, "", noSchema(strconv.Quote(value))

@@ -38,9 +38,9 @@ func (c *call) deny(op auth.Operation, on auth.Resource) error {
 		rule = " " + auth.UnknownGroupsRule + "."
 	}
 	if on.Type == auth.Cluster {
-		return failure(subjects.CodeForbidden, "%s needs the right %s on the cluster for this.%s", c.Caller.Principal, op, rule)
+		return failure(subjects.CodeForbidden, "%s needs the permission %s on the cluster for this.%s", c.Caller.Principal, op, rule)
 	}
-	return failure(subjects.CodeForbidden, "%s needs the right %s on the topic %q, whose rights apply to this subject.%s", c.Caller.Principal, op, on.Name, rule)
+	return failure(subjects.CodeForbidden, "%s needs the permission %s on the topic %q, whose permissions apply to this subject.%s", c.Caller.Principal, op, on.Name, rule)
 }
 
 func (c *call) changesNeedAlter() bool {
@@ -63,7 +63,7 @@ func (c *call) needChange() error {
 		return nil
 	}
 	c.s.opts.Access.LogDenial(c.Caller, auth.Alter, topic)
-	return failure(subjects.CodeForbidden, "%s needs the right %s on the topic %q to change this subject, since the brokers have %s=true. Ask a user with that right to make the change.",
+	return failure(subjects.CodeForbidden, "%s needs the permission %s on the topic %q to change this subject, since the brokers have %s=true. Ask a user with that permission to make the change.",
 		c.Caller.Principal, auth.Alter, topic.Name, setting.RegistryNeedsAlter)
 }
 

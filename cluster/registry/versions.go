@@ -56,7 +56,7 @@ func schemaOf(tx *store.Tx, v store.Version) (*store.Schema, error) {
 	if s := tx.Schema(v.ID); s != nil && !s.IsRetired {
 		return s, nil
 	}
-	return nil, failure(subjects.CodeStore, "The schema of version %d of subject '%s' is lost, since the registry's log is damaged. Import it again with the id %d.", v.Number, v.Subject, v.ID)
+	return nil, failure(subjects.CodeStore, "The schema of version %d of subject '%s' is lost, since the registry's log is corrupt. Import it again with the id %d.", v.Number, v.Subject, v.ID)
 }
 
 // describe returns a schema as responses have it. v may be the zero value.

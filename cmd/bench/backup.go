@@ -94,7 +94,7 @@ func measureBackupSpeed(binary, dir string, troubled *breakingBucket, key string
 	seconds, peak, err := run(dir+"/old", func(*broker) error {
 		for end := time.Now().Add(time.Hour); !hasExactPoint(bucket); pause(50 * time.Millisecond) {
 			if time.Now().After(end) {
-				return errors.New("there is no exact point after an hour")
+				return errors.New("there is no consistent point after an hour")
 			}
 		}
 		return nil

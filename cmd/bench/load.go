@@ -77,7 +77,7 @@ func newLoad(name string) *load {
 	l.IntVar(&l.batch, "batch", 64<<10, "largest batch in bytes")
 	l.DurationVar(&l.linger, "linger", 5*time.Millisecond, "how long a batch waits for more")
 	l.StringVar(&l.config, "config", "", "settings k=v,k=v for a topic that is created")
-	l.StringVar(&l.authority, "tls", "", "connect with TLS, and trust the authority whose certificate is in this PEM file")
+	l.StringVar(&l.authority, "tls", "", "connect with TLS, and trust the CA whose certificate is in this PEM file")
 	return l
 }
 

@@ -50,7 +50,7 @@ networkPolicy: {enabled: true}`)
 	l.must(t, writeOrders)
 	want := l.must(t, "seq 1000")
 	l.expect(t, readOrders, want)
-	l.must(t, `sleep 3; until kraftgo bucket verify backups/first --bucket-key-file key 2>&1 | grep -c 'exact.*KB'; do sleep 1; done`)
+	l.must(t, `sleep 3; until kraftgo bucket verify backups/first --bucket-key-file key 2>&1 | grep -c 'the consistent.*KB'; do sleep 1; done`)
 	// The nodes stop one by one, so later points may be loose.
 	at := l.must(t, "date --utc +%FT%TZ; sleep 1")
 	l.fails(t, apply(restore), "a restore needs new volumes")

@@ -84,7 +84,7 @@ func TestLabChartKeepsRecordsThroughAllChanges(t *testing.T) {
 		w.allowFailures()
 		l.must(t, "helm uninstall events; kubectl wait --for delete --timeout 3m pod/events-{0..3}")
 		l.fails(t, l.helm("install", "events", ""), "Install it with replicas=4")
-		l.fails(t, l.helm("install", "events", "--set replicas=4,secure=false"), "founded with secure=true")
+		l.fails(t, l.helm("install", "events", "--set replicas=4,secure=false"), "created with secure=true")
 		l.must(t, l.helm("install", "events", "--set replicas=4")+rolledOut+"; helm test events")
 	})
 	w.finish(t)

@@ -28,11 +28,11 @@ func TestLabChartIsRepaired(t *testing.T) {
 	follow := func(text string) { l.must(t, manualRecipe(t, "hold()")+manualRecipe(t, text)) }
 
 	l.must(t, "for command in 'node cordon '{0,2} 'topic create audit --replicas 1' 'node uncordon '{0,2}; do "+inEvents+"$command; done")
-	l.must(t, "for value in first damaged last; do echo $value | "+inEvents+"produce audit; done")
+	l.must(t, "for value in first corrupt last; do echo $value | "+inEvents+"produce audit; done")
 	// A restart writes the records out, so that the write-ahead log cannot mend them.
 	l.must(t, replacePods("events-1"))
 	l.must(t, `log=$HOME/volumes/$(kubectl get pvc data-events-1 -o 'jsonpath={.spec.volumeName}')/logs/audit-0/00000000000000000000.log
-		at=$(grep --text --byte-offset --only-matching damaged "$log"); printf X | dd "of=$log" bs=1 "seek=${at%:*}" conv=notrunc`)
+		at=$(grep --text --byte-offset --only-matching corrupt "$log"); printf X | dd "of=$log" bs=1 "seek=${at%:*}" conv=notrunc`)
 	const listOthers = "kubectl get pod events-{0,2} -o 'jsonpath={..containerStatuses[*].containerID}'"
 	others := l.must(t, listOthers)
 	follow("storage repair")

@@ -57,7 +57,7 @@ podSecurityContext: {runAsUser: 1000730000, runAsGroup: null, fsGroup: 100073000
 			t.Fatalf("the uninstall printed\n%s\nwant %q\n%s", got, want, l.describe())
 		}
 	}
-	uninstall("took the exact point")
+	uninstall("took the consistent point")
 	point := l.must(t, "kubectl logs job/events-last-point | awk '/^took/ {print $5}'")
 	l.must(t, "kubectl delete pvc data-events-{0..2}")
 

@@ -115,7 +115,7 @@ func (s *Shard) skip(damage segment.DamageError) error {
 		return err
 	}
 	s.skipped.ranges = append(s.skipped.ranges, skipped)
-	s.opts.Log.Error("no replica has a sound copy of records of a coordinator, which goes on without them; 'kraftgo cluster health' names the next step",
+	s.opts.Log.Error("no replica has an intact copy of records of a coordinator, which goes on without them; 'kraftgo cluster health' names the next step",
 		"topic", s.opts.Topic, "partition", s.id.Partition, "from_offset", damage.From, "to_offset", damage.To, "records_lost", damage.Bytes != nil, "damage", damage.Err)
 	s.WakeAt(0)
 	return nil

@@ -59,7 +59,7 @@ func (b broker) describe() (text string) {
 	if code := b.do(func(a *accounts, reply func(wire.ErrorCode)) {
 		for _, account := range []string{"before", "victim", "behind"} {
 			if a.IsDamaged([]byte(account)) {
-				text += "damaged "
+				text += "corrupt "
 			} else {
 				text += fmt.Sprint(a.balances[account], " ")
 			}
@@ -88,7 +88,7 @@ func TestAShardGoesOnBehindDamageWithoutACopy(t *testing.T) {
 		for bit := range int32(8 * len(l.Batches[2])) {
 			l.bit.Store(bit)
 			b.StartLeading(id, 2+wire.LeaderEpoch(bit))
-			want := "1 damaged 3 "
+			want := "1 corrupt 3 "
 			if bit < 8*17 { // the checksum is right
 				want = "1 2 3 "
 			}
@@ -113,10 +113,10 @@ func TestARepairRebuildsTheStore(t *testing.T) {
 		b.StartLeading(id, 2)
 		b.want(t, "while a copy may exist", wire.ErrCoordinatorLoadInProgress.String())
 		l.hasNoCopy.Store(true)
-		b.want(t, "without a copy", "1 damaged 3 ")
+		b.want(t, "without a copy", "1 corrupt 3 ")
 		before := l.resolves.Load()
 		if b.describe(); l.resolves.Load() == before {
-			t.Error("the shard has stopped to look for a sound copy")
+			t.Error("the shard has stopped to look for an intact copy")
 		}
 		l.bit.Store(-1)
 		b.StartLeading(id, 3)

@@ -30,7 +30,7 @@ func TestAFollowerThatCannotUpdateItsStoreFailsUntilThatEnds(t *testing.T) {
 	for name, end := range map[string]func(broker, *unreadableLog){
 		"the cause is gone": func(_ broker, l *unreadableLog) { l.isReadable.Store(true) },
 		"the broker leads":  func(b broker, _ *unreadableLog) { b.StartLeading(id, 2) },
-		"damage is found": func(_ broker, l *unreadableLog) {
+		"corruption is found": func(_ broker, l *unreadableLog) {
 			l.bit.Store(0)
 			l.isReadable.Store(true)
 		},

@@ -38,7 +38,7 @@ var bucketKeys = []Key{
 	{Name: BucketInterval, Scope: Broker, Type: Long, Default: "30000", Min: 100, Max: maxLong, Origin: Kraftgo, Doc: "The time between two restore points of the backup, in milliseconds. The value is capped at one day."},
 	{Name: RestoreURL, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The backup from which the first node restores the cluster that it creates. Other nodes ignore this setting."},
 	{Name: RestoreTime, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "Use the newest restore point at or before this time, such as 2026-12-27T10:00:00Z."},
-	{Name: RestorePoint, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "Use the restore point with this mark (its name) or number, even if it is inconsistent (loose)."},
+	{Name: RestorePoint, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "Use the restore point with this mark (its name) or number, even if it is inconsistent."},
 	{Name: RestoreNodes, Scope: Broker, Type: Int, Default: "1", Min: 1, Max: 1000, Origin: Kraftgo, Doc: "The number of nodes over which a restore spreads the replicas. The restore waits until they have joined."},
 	{Name: RestoreTakeOver, Scope: Broker, Type: Boolean, Default: "false", Origin: Kraftgo, Doc: "Whether the restored cluster continues the backup at cluster.restore.url, which stops the original cluster's backup. Tiered records then stay in the bucket."},
 	{Name: RestoreTopics, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "Restore the records of only these topics, separated by commas; * stands for any text. The other topics are restored empty."},

@@ -58,7 +58,7 @@ func Register(m *metadata.Image, r metadata.RegisterBroker, damage Damage) ([]me
 	case byDirectory != nil && r.Broker >= 0 && byDirectory.Broker != r.Broker:
 		return nil, 0, refuse(wire.ErrDuplicateBrokerRegistration, "This directory is registered as broker %d, and the node says that it is broker %d. A directory keeps its broker id: start it with %d, or join with a new directory.", byDirectory.Broker, r.Broker, byDirectory.Broker)
 	case byDirectory != nil && byDirectory.Generation > r.Generation:
-		return nil, 0, refuse(wire.ErrDuplicateBrokerRegistration, "Broker %d started with generation %d, but generation %d of the same directory has registered: this node runs from an older copy of the directory. Remove the copy, or let this node join with a new directory.", byDirectory.Broker, r.Generation, byDirectory.Generation)
+		return nil, 0, refuse(wire.ErrDuplicateBrokerRegistration, "Broker %d started with generation %d, but generation %d of the same directory has registered: this node runs from a stale snapshot of the directory. Remove the copy, or let this node join with a new directory.", byDirectory.Broker, r.Generation, byDirectory.Generation)
 	case byDirectory != nil && byDirectory.Generation == r.Generation && byDirectory.Nonce != r.Nonce:
 		return nil, 0, refuse(wire.ErrDuplicateBrokerRegistration, "Broker %d has registered generation %d of this directory from another process: two nodes run from copies of one directory. Stop this one, remove the copy, and let the node join with a new directory.", byDirectory.Broker, r.Generation)
 	case byDirectory != nil:
@@ -98,7 +98,7 @@ func checkProtection(m *metadata.Image, r *metadata.RegisterBroker) *Refusal {
 	const ssl, saslSSL = 1, 3 // Kafka's numbers of the protocols
 	encrypts := func(e metadata.Endpoint) bool { return e.Security == ssl || e.Security == saslSSL }
 	if WasFoundedSecure(m) && !slices.ContainsFunc(r.Endpoints, encrypts) {
-		return refuse(wire.ErrInvalidRequest, "This cluster was founded with --secure, and the node has no listener that clients of the cluster can use. Join with a token of 'kraftgo cluster token': it contains all that the node needs to make a certificate for such a listener. Or give the node a listener with the protocol SASL_SSL.")
+		return refuse(wire.ErrInvalidRequest, "This cluster was created with --secure, and the node has no listener that clients of the cluster can use. Join with a token of 'kraftgo cluster token': it contains all that the node needs to make a certificate for such a listener. Or give the node a listener with the protocol SASL_SSL.")
 	}
 	return nil
 }

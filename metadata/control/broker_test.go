@@ -69,7 +69,7 @@ func TestADirectoryKeepsItsBrokerID(t *testing.T) {
 		registration metadata.RegisterBroker
 		wantText     string
 	}{
-		{metadata.RegisterBroker{Broker: 1, Directory: dirA, Generation: 1, Nonce: 10}, "older copy of the directory"},
+		{metadata.RegisterBroker{Broker: 1, Directory: dirA, Generation: 1, Nonce: 10}, "stale snapshot of the directory"},
 		{metadata.RegisterBroker{Broker: 1, Directory: dirA, Generation: 2, Nonce: 99}, "two nodes run from copies of one directory"},
 		{metadata.RegisterBroker{Broker: 3, Directory: dirA, Generation: 3}, "A directory keeps its broker id: start it with 1"},
 		{metadata.RegisterBroker{Broker: 1, Directory: dirC, Generation: 1}, "registered from another directory and is alive"},
@@ -143,7 +143,7 @@ func TestARestartedBrokerLeadsUnderANewEpoch(t *testing.T) {
 		t.Fatalf("after the broker was unfenced: %+v, before: %+v; want broker 1 to lead in a higher epoch, and an empty ELR", p, fenced)
 	}
 	if _, _, refusal := Register(state.image(), metadata.RegisterBroker{Broker: 1, Directory: wire.UUID{1}, Generation: 1}, Damage{}); refusal == nil || refusal.Code != wire.ErrDuplicateBrokerRegistration {
-		t.Fatalf("register an older copy of the directory: got refusal %v, want DUPLICATE_BROKER_REGISTRATION", refusal)
+		t.Fatalf("register a stale snapshot of the directory: got refusal %v, want DUPLICATE_BROKER_REGISTRATION", refusal)
 	}
 }
 

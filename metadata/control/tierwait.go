@@ -34,7 +34,7 @@ func EndTierWait(m *metadata.Image, id wire.TopicIDPartition, epoch wire.LeaderE
 
 // BackupAdvice is for an operator who is about to give up records of a cluster with a backup.
 const BackupAdvice = "The backup has the records up to its newest point. From level 5 of kraftgo.version on, a tiered partition takes them back when it gets a leader. " +
-	"For other topics, note the time at which the broker was lost: 'kraftgo topic restore' with that time in --at makes a copy with them, within the window of the backup."
+	"For other topics, note the time at which the broker was lost: 'kraftgo topic restore' with that time in --at makes a copy with them, within the backup's retention window."
 
 // HasBackup reports whether the cluster has taken a point of a backup, and has not ended that.
 func HasBackup(m *metadata.Image) bool {

@@ -353,7 +353,7 @@ func TestADamagedStoreIsUsedUpToTheDamage(t *testing.T) {
 	r := newLocalCopy(t, Options{})
 	s, damage, err := OpenStore(dir, r)
 	if err != nil || damage != nil {
-		t.Fatalf("open an empty store: error %v, damage %v; want neither", err, damage)
+		t.Fatalf("open an empty store: error %v, corruption %v; want neither", err, damage)
 	}
 	p := StartPuller(PullerOptions{
 		Copy: r, Store: s, Needed: func() bool { return true }, Sources: func() []Source { return []Source{&testSource{local: leader}} },
@@ -391,7 +391,7 @@ func TestADamagedStoreIsUsedUpToTheDamage(t *testing.T) {
 			t.Fatalf("%s: open the store: %v", what, err)
 		}
 		if index := restored.Image().Index(); undamaged && (index != 80 || damage != nil) || !undamaged && index > 0 && (index < 60 || index > 80) {
-			t.Fatalf("%s: the store was read up to index %d, damage %v; want undamaged files to be read up to index 80, without damage, and damaged files up to an index from 60 to 80, or not at all", what, index, damage)
+			t.Fatalf("%s: the store was read up to index %d, corruption %v; want undamaged files to be read up to index 80, without corruption, and corrupt files up to an index from 60 to 80, or not at all", what, index, damage)
 		}
 		startTestPuller(t, restored, s, &testSource{local: leader})
 		waitForIndex(t, restored, 80)
@@ -478,7 +478,7 @@ func TestCommandsFetchedAfterDamageAreKept(t *testing.T) {
 			t.Fatal(err)
 		}
 		if first := start == 0; first != (damage != nil) || first != (r.Image().Index() == 0) {
-			t.Fatalf("start %d: damage %v, index %d; want damage and index 0 at start 0 only", start, damage, r.Image().Index())
+			t.Fatalf("start %d: corruption %v, index %d; want corruption and index 0 at start 0 only", start, damage, r.Image().Index())
 		}
 		before := r.Image().Index()
 		next := int(before)/2 + 1 // each start fetches one entry; this is its number
@@ -503,15 +503,15 @@ func TestReadStoreChangesNothing(t *testing.T) {
 		}
 		before := filesIn(t, dir)
 		if damage, err := ReadStore(dir, newLocalCopy(t, Options{})); err != nil || (damage != nil) != (damaged != "") {
-			t.Errorf("%q damaged: got damage %v, error %v; want damage only if a file is damaged, and no error", damaged, damage, err)
+			t.Errorf("%q corrupt: got corruption %v, error %v; want corruption only if a file is corrupt, and no error", damaged, damage, err)
 		}
 		if after := filesIn(t, dir); !reflect.DeepEqual(before, after) {
-			t.Errorf("%q damaged: ReadStore changed the files from\n%q to\n%q", damaged, before, after)
+			t.Errorf("%q corrupt: ReadStore changed the files from\n%q to\n%q", damaged, before, after)
 		}
 	}
 	empty := t.TempDir()
 	if damage, err := ReadStore(empty, newLocalCopy(t, Options{})); damage != nil || err != nil || len(filesIn(t, empty)) != 0 {
-		t.Errorf("read an empty directory: damage %v, error %v, files %q; want none", damage, err, filesIn(t, empty))
+		t.Errorf("read an empty directory: corruption %v, error %v, files %q; want none", damage, err, filesIn(t, empty))
 	}
 }
 
@@ -583,7 +583,7 @@ func TestStoreAlsoHasCommandsFromRaft(t *testing.T) {
 	restored := newLocalCopy(t, Options{})
 	s, damage, err := OpenStore(dir, restored)
 	if err != nil || damage != nil {
-		t.Fatalf("open the store again: error %v, damage %v; want neither", err, damage)
+		t.Fatalf("open the store again: error %v, corruption %v; want neither", err, damage)
 	}
 	defer s.Close()
 	if !bytes.Equal(snapshotBytes(t, r), snapshotBytes(t, restored)) {

@@ -49,7 +49,7 @@ func OpenStore(dir string, into *LocalCopy) (s *Store, damage error, err error) 
 	}
 	damage = errors.Join(found.snapshotDamage, found.logDamage)
 	if err := found.setAsideDamage(dir); err != nil {
-		return nil, damage, fmt.Errorf("quarantine damaged metadata: %w", err)
+		return nil, damage, fmt.Errorf("quarantine corrupt metadata: %w", err)
 	}
 	s = &Store{dir: dir}
 	if s.log, err = os.OpenFile(filepath.Join(dir, logFile), os.O_CREATE|os.O_RDWR, 0o600); err != nil {

@@ -59,7 +59,7 @@ func (q *Quorum) Transfer() error {
 	}
 	members = slices.DeleteFunc(members, func(m Member) bool { return !m.Votes || m.ID == q.opts.ID || !q.CanTakeOver(m.ID) })
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(q.MatchIndex(b.ID), q.MatchIndex(a.ID)) })
-	err = errors.New("hand over the leadership of the metadata quorum: no other voter can take over now")
+	err = errors.New("transfer the leadership of the metadata quorum: no other voter can take over now")
 	for _, m := range members {
 		if err = q.TransferTo(m); err == nil || errors.Is(err, ErrNotLeader) {
 			break
@@ -88,7 +88,7 @@ func (q *Quorum) TransferTo(m Member) error {
 	defer cancel()
 	if err := q.handOver(ctx, m, drained); err != nil {
 		q.trans.followers.update(raft.ServerID(m.ID.String()), func(f *follower) { f.lastFailedHandover = time.Now() })
-		return fmt.Errorf("hand over the leadership of the metadata quorum to %s: %w", m.ID, err)
+		return fmt.Errorf("transfer the leadership of the metadata quorum to %s: %w", m.ID, err)
 	}
 	return nil
 }

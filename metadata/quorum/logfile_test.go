@@ -151,7 +151,7 @@ func TestAnIntactLogIsNeverRefused(t *testing.T) {
 	for range 30 {
 		file, err := openLogFile(dir)
 		if err != nil || file.atOpen.lastDamaged != 0 || !file.atOpen.isSealed && next > 1 {
-			t.Fatalf("with the entries %d to %d, the open fails with %v, or finds damage or no seal", first, next-1, err)
+			t.Fatalf("with the entries %d to %d, the open fails with %v, or finds corruption or no seal", first, next-1, err)
 		}
 		entries := numberedEntries(next, next+random.Uint64N(800), 1)
 		entries[0].Data = make([]byte, random.IntN(100_000))

@@ -32,7 +32,7 @@ const (
 )
 
 // ErrDamaged marks the error of a metadata file that has other bytes than were written.
-var ErrDamaged = errors.New("the metadata of this node is damaged")
+var ErrDamaged = errors.New("the metadata of this node is corrupt")
 
 func damageIn(file string, cause error) error {
 	return fmt.Errorf("%w: %s: %w. Keep the data directory, and see 'Corrupt metadata' in 'kraftgo manual repair'", ErrDamaged, file, cause)

@@ -140,12 +140,12 @@ func (r *StoredMetadata) readLog(dir string, into *feed.LocalCopy, snapshot wire
 	case scan.fileDamage != nil:
 		r.Damage = errors.Join(r.Damage, fmt.Errorf("%s may lack changes from index %d on: %w", logFileName, next, scan.fileDamage))
 	case scan.last < next && scan.lastDamaged > uint64(snapshot): // only the fetched commands have that entry, and raft cannot use them
-		r.Damage = errors.Join(r.Damage, fmt.Errorf("no change is lost, but %s is damaged: %w", logFileName, scan.entryDamage))
+		r.Damage = errors.Join(r.Damage, fmt.Errorf("no change is lost, but %s is corrupt: %w", logFileName, scan.entryDamage))
 	case scan.last < next: // the state has all entries
 	case scan.lastDamaged >= next:
 		r.Damage = errors.Join(r.Damage, fmt.Errorf("the changes at the indexes %d to %d of %s are lost: %w", next, scan.last, logFileName, scan.entryDamage))
 	default:
-		return fmt.Errorf("the metadata in %s is damaged: %w, between the indexes %d and %d. To re-create the quorum, use the directory of another node", dir, errGap, next-1, scan.tailStart)
+		return fmt.Errorf("the metadata in %s is corrupt: %w, between the indexes %d and %d. To re-create the quorum, use the directory of another node", dir, errGap, next-1, scan.tailStart)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func TestTheLastVoterOfThreeIsRecovered(t *testing.T) {
 		}
 		stored, err := ReadStoredMetadata(survivor.opts.Dir)
 		if err != nil || stored.Damage != nil {
-			t.Fatalf("read the stored metadata: error %v, damage %v; want neither", err, stored.Damage)
+			t.Fatalf("read the stored metadata: error %v, corruption %v; want neither", err, stored.Damage)
 		}
 		// Reading must not change the modification times of the files: an operator compares them to
 		// find the node that ran last.
@@ -210,7 +210,7 @@ func TestStoredMetadataWithEntriesOlderThanTheSnapshot(t *testing.T) {
 	}
 	r, err := ReadStoredMetadata(dir)
 	if err != nil || r.Damage != nil {
-		t.Fatalf("read the stored metadata: got %+v, error %v; want no damage and no error", r, err)
+		t.Fatalf("read the stored metadata: got %+v, error %v; want no corruption and no error", r, err)
 	}
 	if m := r.State.Image(); m.Index() != 32 || m.Config(allBrokers)["log.retention.ms"] != "32" || len(r.Members) != 1 || r.Members[0].ID != (wire.UUID{7}) {
 		t.Errorf("stored metadata has index %d, settings %v, members %v; want index 32, its setting, and only the member of the snapshot", m.Index(), m.Config(allBrokers), r.Members)
@@ -247,7 +247,7 @@ func TestStoredMetadataIsReadUpToADamage(t *testing.T) {
 		t.Errorf("reading changed the directory from\n%q to\n%q", before, after)
 	}
 	if err != nil || r.Damage == nil || r.State.Image().Index() != 1 {
-		t.Fatalf("read damaged metadata: error %v, damage %v, index %d; want no error, some damage, and index 1", err, r.Damage, r.State.Image().Index())
+		t.Fatalf("read corrupt metadata: error %v, corruption %v, index %d; want no error, some corruption, and index 1", err, r.Damage, r.State.Image().Index())
 	}
 }
 

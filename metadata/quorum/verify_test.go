@@ -91,7 +91,7 @@ func TestADamagedFileStopsOnlyANodeThatNeedsIt(t *testing.T) {
 					t.Errorf("a recovery gets %v, want errGap", err)
 				}
 				if test.recovered != "" && (err != nil || stored.Damage == nil || stored.State.Image().Config(allBrokers)["log.retention.ms"] != test.recovered) {
-					t.Errorf("a recovery finds %+v (%v), want the damage, and the retention %s", stored, err, test.recovered)
+					t.Errorf("a recovery finds %+v (%v), want the corruption, and the retention %s", stored, err, test.recovered)
 				}
 			})
 		})
@@ -112,7 +112,7 @@ func TestARecoveryReportsDamageThatLosesNothing(t *testing.T) {
 		flipIn(t, filepath.Join(dir, logFileName), "1110")
 		stored, err := ReadStoredMetadata(dir)
 		if err != nil || stored.Damage == nil || stored.State.Image().Config(allBrokers)["log.retention.ms"] != "1110" {
-			t.Errorf("a recovery finds %+v (%v), want the damage, and the retention 1110", stored, err)
+			t.Errorf("a recovery finds %+v (%v), want the corruption, and the retention 1110", stored, err)
 		}
 	})
 }

@@ -21,7 +21,7 @@ func Check(t testing.TB, file, text string) {
 		return
 	}
 	if !*writes {
-		t.Fatalf("%s is not what the program says now: run 'go generate ./cmd/kraftgo'", file)
+		t.Fatalf("%s is not what the binary says now: run 'go generate ./cmd/kraftgo'", file)
 	}
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		t.Fatal(err)

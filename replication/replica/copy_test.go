@@ -69,7 +69,7 @@ func TestOnlySoundRecordsBelowTheHighWatermarkAreCopied(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := p.CopyRecords(storage.Wanted{From: 1, UpTo: 4}); !storage.IsDamage(err) {
-		t.Errorf("damaged records: got %v, want an error that says so", err)
+		t.Errorf("corrupt records: got %v, want an error that says so", err)
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)

@@ -77,7 +77,7 @@ type FollowerFetch struct {
 // ErrDamagedLate means that damage was found after the start of the broker, in a replica that may
 // be elected. The log refuses appends, and must not be emptied while the controller relies on it.
 // Only a new registration of the broker tells the controller, so the broker must start again.
-var ErrDamagedLate = errors.New("a replica that may be elected is damaged; at its next start the broker reports that to the controller, and fetches the replica again")
+var ErrDamagedLate = errors.New("a replica that may be elected is corrupt; at its next start the broker reports that to the controller, and fetches the replica again")
 
 // DamageError returns an error that wraps [ErrDamagedLate], and describes the damage in a log.
 func DamageError(log *storage.Log) error {
@@ -108,7 +108,7 @@ func (p *Partition) NextFetch(leader wire.BrokerID) (request FollowerFetch, ok b
 }
 
 // errBadRecords means that a leader has sent damaged records.
-var errBadRecords = errors.New("damaged records from the leader")
+var errBadRecords = errors.New("corrupt records from the leader")
 
 // HandleResponse carries out the action that a leader's response to a fetch requires, and returns
 // its kind. The parameter records has the batches as received. The caller leaves the fields

@@ -43,13 +43,13 @@ func TestSealedObjectsOpenOnlyUnchanged(t *testing.T) {
 		_, cutErr := keys.open("name", slices.Clone(cut), len(cut))
 		_, nameErr := keys.open("other", slices.Clone(sealed), len(sealed))
 		if !errors.Is(cutErr, ErrDamaged) || !errors.Is(nameErr, ErrDamaged) {
-			t.Errorf("%d bytes: got the errors %v without a block and %v with another name, want damage", size, cutErr, nameErr)
+			t.Errorf("%d bytes: got the errors %v without a block and %v with another name, want corruption", size, cutErr, nameErr)
 		}
 		for at := 0; at < len(sealed); at += 1 + at/3 {
 			flipped := slices.Clone(sealed)
 			flipped[at] ^= 4
 			if _, err := keys.open("name", flipped, len(sealed)); !errors.Is(err, ErrDamaged) {
-				t.Errorf("%d bytes with a flipped bit at %d: got the error %v, want damage", size, at, err)
+				t.Errorf("%d bytes with a flipped bit at %d: got the error %v, want corruption", size, at, err)
 			}
 		}
 	}
@@ -231,7 +231,7 @@ func TestTheHorizonMovesSlowly(t *testing.T) {
 		later            []PointName
 	}{
 		"within the window": {11, 9, 1, later}, "one is too old": {12, 9, 2, later}, "a clock far ahead": {1e9, 9, 3, later},
-		"the last exact point": {1e9, 2, 2, later}, "a listing with a gap": {1e9, 9, 1, later[1:]},
+		"the last consistent point": {1e9, 2, 2, later}, "a listing with a gap": {1e9, 9, 1, later[1:]},
 	} {
 		parent := &Point{Name: name(9), Horizon: name(1), LastExact: name(c.exact)}
 		if got := NextHorizon(parent, c.later, time.Unix(c.now, 0), 10*time.Second); got.Number != c.want {
@@ -244,7 +244,7 @@ func TestALoosePointIsChosenOnlyByItsNumber(t *testing.T) {
 	ctx := t.Context()
 	h := newHistory(ctx, 2)
 	must(0, h.PutPoint(ctx, &Point{Name: PointName{Number: 3, Time: 3000}, LastExact: h.points[1].Name, WhyLoose: []string{"t:0: no leader"}}))
-	if _, err := h.Choose(ctx, "", time.Time{}); err == nil || !strings.Contains(err.Error(), "t:0: no leader") || !strings.Contains(err.Error(), "--point 2 chooses the exact") {
+	if _, err := h.Choose(ctx, "", time.Time{}); err == nil || !strings.Contains(err.Error(), "t:0: no leader") || !strings.Contains(err.Error(), "--point 2 chooses the consistent") {
 		t.Errorf("got the error %v, want one that offers both points", err)
 	}
 	if byNumber, byTime := must(h.Choose(ctx, "3", time.Time{})), must(h.Choose(ctx, "", time.UnixMilli(1999))); byNumber.Name.Number != 3 || byTime.Name.Number != 1 {

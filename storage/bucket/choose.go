@@ -62,13 +62,13 @@ func (b *Bucket) Choose(ctx context.Context, numberOrMark string, at time.Time) 
 	}
 	other := "No exact one is kept."
 	if p.LastExact.Number >= first.Number {
-		other = fmt.Sprintf("--point %d chooses the exact %s.", p.LastExact.Number, p.LastExact.describe())
+		other = fmt.Sprintf("--point %d chooses the consistent %s.", p.LastExact.Number, p.LastExact.describe())
 	}
 	which := "the newest point"
 	if name != last {
 		which = "the point for that time"
 	}
-	return nil, fmt.Errorf("%s is loose, so %s (%s). --point %d chooses it all the same: %s. %s", which, LooseRisk, strings.Join(p.WhyLoose, "; "), name.Number, name.describe(), other)
+	return nil, fmt.Errorf("%s is inconsistent, so %s (%s). --point %d chooses it all the same: %s. %s", which, LooseRisk, strings.Join(p.WhyLoose, "; "), name.Number, name.describe(), other)
 }
 
 func (n PointName) describe() string {

@@ -50,6 +50,6 @@ func TestLostPointsHideNoOlderOne(t *testing.T) {
 		t.Errorf("point 4: %v", err)
 	}
 	if _, err := h.Choose(ctx, "", time.Time{}); !IsLost(err) || !strings.Contains(err.Error(), "--point 4") {
-		t.Errorf("the newest point: got the error %v, want damage, and the advice to take point 4", err)
+		t.Errorf("the newest point: got the error %v, want corruption, and the advice to take point 4", err)
 	}
 }

@@ -17,7 +17,7 @@ func TestTheHorizonCatchesUpOnlyAsFarAsLaterPointsProve(t *testing.T) {
 	}{
 		"a point each second":        {secondOf: steady, want: 90},
 		"a mark":                     {secondOf: steady, mark: 40, from: 80, want: 40},
-		"the last exact point":       {secondOf: steady, exact: 50, want: 50},
+		"the last consistent point":  {secondOf: steady, exact: 50, want: 50},
 		"two points with one number": {secondOf: steady, twin: 90, want: 89},
 		"too few names":              {secondOf: steady, from: 95, want: 1},
 		"a longer interval":          {secondOf: func(n int64) int64 { return max(n, 99+5*(n-99)) }, interval: 5 * time.Second, want: 94},

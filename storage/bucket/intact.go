@@ -28,7 +28,7 @@ func (b *Bucket) AdviseIntact(ctx context.Context, damaged PointName, losses ...
 	case err != nil:
 		return "An earlier point may be intact: try it with 'kraftgo bucket verify --point NUMBER'"
 	case name.Number == 0:
-		return "No earlier exact point is intact"
+		return "No earlier consistent point is intact"
 	}
 	return fmt.Sprintf("The newest intact one is %s: choose it with --point %d", name.describe(), name.Number)
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // ErrDamaged means that an object does not have what was written to it.
-var ErrDamaged = errors.New("the object is damaged")
+var ErrDamaged = errors.New("the object is corrupt")
 
 // ErrUnknownKey means that an object names a key that is not known. Damage can have that effect too.
 var ErrUnknownKey = errors.New("the key file lacks its key")

@@ -42,7 +42,7 @@ func TestOnlyDamageThatRepeatsIsALoss(t *testing.T) {
 		check := &Check{Bucket: b, Limit: time.Hour}
 		err := check.tryObject(t.Context(), metadataFolder, ref, true, lostOther)
 		if (err != nil) != c.fails || IsLost(err) || (check.Losses.First != nil) != c.isLost {
-			t.Errorf("damage %s: got the error %v and the loss %v; want %t and %t", name, err, check.Losses.First, c.fails, c.isLost)
+			t.Errorf("corruption %s: got the error %v and the loss %v; want %t and %t", name, err, check.Losses.First, c.fails, c.isLost)
 		}
 	}
 }

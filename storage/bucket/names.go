@@ -71,8 +71,16 @@ const pointTimeLayout = "20060102T150405.000Z"
 // At returns the time of the point.
 func (n PointName) At() time.Time { return time.UnixMilli(n.Time).UTC() }
 
-// Kind returns "exact" or "loose".
+// Kind returns "consistent" or "inconsistent".
 func (n PointName) Kind() string {
+	if n.IsExact {
+		return "consistent"
+	}
+	return "inconsistent"
+}
+
+// storedKind returns the word that the name of the point's object has for that.
+func (n PointName) storedKind() string {
 	if n.IsExact {
 		return "exact"
 	}
@@ -81,7 +89,7 @@ func (n PointName) Kind() string {
 
 // String returns the name of the point's object.
 func (n PointName) String() string {
-	return fmt.Sprintf("%s%012d-%s-%016x-%s", pointsFolder, n.Number, n.At().Format(pointTimeLayout), n.ID, n.Kind())
+	return fmt.Sprintf("%s%012d-%s-%016x-%s", pointsFolder, n.Number, n.At().Format(pointTimeLayout), n.ID, n.storedKind())
 }
 
 func parsePointName(name string) (n PointName, ok bool) {

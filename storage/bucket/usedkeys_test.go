@@ -22,7 +22,7 @@ func TestAKeyWithAMarkerIsOneOfTheBackup(t *testing.T) {
 	must(0, rotated.PutPoint(ctx, p))
 	_, loss := h.Metadata(ctx, p)
 	if err := h.checkSkippable(ctx, loss); !errors.Is(err, ErrUnknownKey) {
-		t.Errorf("without the marked key, its object gives %v; want that it is not skipped as damaged", err)
+		t.Errorf("without the marked key, its object gives %v; want that it is not skipped as corrupt", err)
 	}
 
 	must(0, h.Store.Delete(ctx, keysFolder+rotated.Keys[0].ID))

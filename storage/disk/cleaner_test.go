@@ -169,7 +169,7 @@ func TestADamagedLogIsNotCleaned(t *testing.T) {
 	d.SetCleaner(CleanerOptions{Threads: 2, MapBytes: 1 << 20, Backoff: time.Millisecond})
 	wait.Until(t, "the intact log is cleaned", func() bool { return d.Log(good.Key()).Size() != before })
 	if err := <-reported; err == nil || len(d.Uncleanable()) != 1 {
-		t.Errorf("OnUncleanable got %v, and Uncleanable returned %v; want the damaged log", err, d.Uncleanable())
+		t.Errorf("OnUncleanable got %v, and Uncleanable returned %v; want the corrupt log", err, d.Uncleanable())
 	}
 	if got, _ := readKeyed(t, d.Log(good.Key())); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("the good log has %v, want %v", got, want)

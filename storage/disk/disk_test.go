@@ -133,7 +133,7 @@ func TestOpenAfterAPowerCutReadsOnlyFromTheCheckpoint(t *testing.T) {
 	d2, r := mustOpen(t, o)
 	rec := r.Replicas[firstReplica.Key()]
 	if r.Clean || !r.Lossy || rec.Suspect != "" {
-		t.Fatalf("report after a power cut: %+v; want Lossy, and a log that is not suspect", r)
+		t.Fatalf("report after a power loss: %+v; want Lossy, and a log that is not suspect", r)
 	}
 	if want := int64(3 * len(oneBatch())); rec.BytesRead != want {
 		t.Fatalf("read %d bytes, want %d", rec.BytesRead, want)
@@ -405,7 +405,7 @@ func TestTornManifestLineIsIgnoredAndDamageIsNot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := Open(options(fs)); !errors.Is(err, storage.ErrCorrupt) {
-		t.Fatalf("Open with a damaged manifest returned %v, want ErrCorrupt", err)
+		t.Fatalf("Open with a corrupt manifest returned %v, want ErrCorrupt", err)
 	}
 }
 
@@ -454,7 +454,7 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 	}
 	d2, _ := mustOpen(t, options(fs.Crash(rand.New(rand.NewPCG(3, 3)))))
 	if s := d2.Log(firstReplica.Key()).Start(); s != 7 {
-		t.Fatalf("log start %d after a power cut, want 7", s)
+		t.Fatalf("log start %d after a power loss, want 7", s)
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
@@ -649,7 +649,7 @@ func TestALossIsReportedUntilItsMarkerIsRemoved(t *testing.T) {
 		fs = o.FS.(*vfs.Mem)
 		var r Report
 		if d, r = mustOpen(t, o); !r.Lossy {
-			t.Fatal("the report after a power cut does not have Lossy set, want it set")
+			t.Fatal("the report after a power loss does not have Lossy set, want it set")
 		}
 	}
 	if err := d.Close(); err != nil { // a clean shutdown does not end the reports either
@@ -707,7 +707,7 @@ func TestANewTopicWithAnOldNameStartsEmpty(t *testing.T) {
 	checkEmpty(d, "at first")
 	o.FS = fs.Crash(rand.New(rand.NewPCG(1, 1)))
 	after, _ := mustOpen(t, o)
-	checkEmpty(after, "after a power cut")
+	checkEmpty(after, "after a power loss")
 	if err := errors.Join(d.Close(), after.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -787,7 +787,7 @@ func TestADamagedSegmentAffectsOnlyItsLog(t *testing.T) {
 	err = d.CheckpointNow() // also applies retention, which finds the damage
 	d.mender.mendDue()
 	if err != nil || d.Err() != nil || len(damaged) != 1 || damaged[0] != firstReplica.Key() {
-		t.Fatalf("checkpoint: %v; directory: %v; OnDamage was called for %v, want the damaged replica", err, d.Err(), damaged)
+		t.Fatalf("checkpoint: %v; directory: %v; OnDamage was called for %v, want the corrupt replica", err, d.Err(), damaged)
 	}
 	appendTo(t, d, secondReplica, 1)
 	if err := d.Close(); err != nil {

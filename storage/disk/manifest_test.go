@@ -74,7 +74,7 @@ func TestFirstFilesShareASyncOfTheManifest(t *testing.T) {
 	d, _ = mustOpen(t, options(after))
 	for _, r := range replicas {
 		if e := d.manifest.entries[r.Key()]; e == nil || !e.hadFiles {
-			t.Fatalf("entry after a power cut: %+v; want one that says that the log has had files", e)
+			t.Fatalf("entry after a power loss: %+v; want one that says that the log has had files", e)
 		}
 	}
 	if err := d.Close(); err != nil {

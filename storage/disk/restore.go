@@ -67,7 +67,7 @@ func (d *Disk) suspectAfterWALDamage(r *Report) error {
 			continue
 		}
 		log := d.Log(key)
-		if err := log.MarkSuspect("the write-ahead log was corrupt after a power cut, and may have had the newest records"); err != nil {
+		if err := log.MarkSuspect("the write-ahead log was corrupt after a power loss, and may have had the newest records"); err != nil {
 			return err
 		}
 		report.Suspect = log.Suspect()

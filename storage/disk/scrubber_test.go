@@ -78,7 +78,7 @@ func TestDamageIsFoundAndRepaired(t *testing.T) {
 	}
 	d.ScrubNow()
 	if got := d.Scrubbed(); got.Found != 1 || len(d.Damages()) != 0 {
-		t.Errorf("after the repair, the counters are %+v, and damages %v; want no new damage", got, d.Damages())
+		t.Errorf("after the repair, the counters are %+v, and damages %v; want no new corruption", got, d.Damages())
 	}
 	if err := errors.Join(d.Close(), source.Close()); err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func TestTheLastSegmentIsRepairedSoon(t *testing.T) {
 	now = now.Add(notSealedRetryPause)
 	d.mender.mendDue()
 	if got := d.Scrubbed(); got.Found != 1 || got.Repaired != 1 {
-		t.Errorf("%v after the damage was found, the counters are %+v; want it repaired", notSealedRetryPause, got)
+		t.Errorf("%v after the corruption was found, the counters are %+v; want it repaired", notSealedRetryPause, got)
 	}
 	if err := errors.Join(d.Close(), source.Close()); err != nil {
 		t.Fatal(err)
@@ -142,7 +142,7 @@ func TestDamageWithoutACopyIsListed(t *testing.T) {
 	d.mender.mendDue()
 	list := d.Damages()[firstReplica.Key()]
 	if len(reported) != 1 || reported[0].IsRepaired || !errors.Is(reported[0].RepairError, ErrNoCopy) || len(list) != 1 || list[0].From != 0 || d.Scrubbed().Found != 1 {
-		t.Errorf("reported %+v, listed %+v; want the same damage once, with ErrNoCopy", reported, list)
+		t.Errorf("reported %+v, listed %+v; want the same corruption once, with ErrNoCopy", reported, list)
 	}
 	appendTo(t, d, firstReplica, 1)
 	if code, err := l.SetLogStart(20); code != 0 || err != nil {
@@ -151,7 +151,7 @@ func TestDamageWithoutACopyIsListed(t *testing.T) {
 	now = now.Add(time.Hour)
 	d.mender.mendDue()
 	if list := d.Damages(); len(list) != 0 || d.Scrubbed().Repaired != 0 {
-		t.Errorf("after the segment was deleted, %v are listed, and the counters are %+v; want no damage and no repair", list, d.Scrubbed())
+		t.Errorf("after the segment was deleted, %v are listed, and the counters are %+v; want no corruption and no repair", list, d.Scrubbed())
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
@@ -190,12 +190,12 @@ func TestADamagedPageCacheIsDropped(t *testing.T) {
 		return batch.Header(b).CheckCRC() == nil
 	}
 	if isSound() {
-		t.Fatal("the first batch is sound, want it to be damaged in the page cache")
+		t.Fatal("the first batch is sound, want it to be corrupt in the page cache")
 	}
 	d.CheckLog(firstReplica.Key(), 0)
 	d.mender.mendDue()
 	if got := d.Scrubbed(); !isSound() || got.Found != 0 {
-		t.Errorf("after the check, the counters are %+v, and the first batch is sound: %v; want no damage on the disk, and a sound batch", got, isSound())
+		t.Errorf("after the check, the counters are %+v, and the first batch is sound: %v; want no corruption on the disk, and a sound batch", got, isSound())
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)

@@ -175,7 +175,7 @@ func TestACorruptWALMakesAllReplicasSuspect(t *testing.T) {
 		_, _ = f.WriteAt([]byte("rot"), int64(strings.LastIndex(string(content), "KGWL"))+100)
 		after, report := mustOpen(t, o)
 		if len(report.WALDamage) != 1 || report.Restored > 0 {
-			t.Errorf("boot %s: the damage is %v, and %d bytes were overwritten; want one range, and none", boot, report.WALDamage, report.Restored)
+			t.Errorf("boot %s: the corruption is %v, and %d bytes were overwritten; want one range, and none", boot, report.WALDamage, report.Restored)
 		}
 		for key, r := range report.Replicas {
 			if r.Suspect != "" != want {

@@ -47,10 +47,10 @@ const (
 
 var (
 	// ErrManifest means that the manifest is damaged.
-	ErrManifest = errors.New("a line is damaged, so the node cannot start")
+	ErrManifest = errors.New("a line is corrupt, so the node cannot start")
 	// ErrLastLine means that the last line of the manifest is incomplete or has a wrong checksum. A
 	// killed node may have left it so.
-	ErrLastLine = errors.New("the last line is damaged, and the next start ignores it")
+	ErrLastLine = errors.New("the last line is corrupt, and the next start ignores it")
 )
 
 // ParseManifest parses a manifest up to its first damaged line. It also returns the number of bytes

@@ -222,7 +222,7 @@ func TestDamageInTheWriteAheadLog(t *testing.T) {
 	overwrite(t, fsys, name, second.from+format.WALHeaderSize, 0xee)
 	found, _ := checkPath(t, fsys, "/d")
 	if got, want := describe(found), fmt.Sprintf("damaged-directory kraftgo.wal.1 bytes %d-%d\n", second.from, second.to); got != want {
-		t.Errorf("with a damaged group, found\n%swant\n%s", got, want)
+		t.Errorf("with a corrupt group, found\n%swant\n%s", got, want)
 	}
 	b, err := vfs.ReadFile(fsys, name, 1<<20)
 	if err != nil {
@@ -444,7 +444,7 @@ func TestKafkasOwnEntriesAreAccepted(t *testing.T) {
 		}
 		overwrite(t, fsys, c.file, c.at, c.to)
 		if found, _ := checkPath(t, fsys, "/d"); (len(found) > 0) != c.isDamage {
-			t.Errorf("byte %d of %s is %d: found %+v; want damage: %t", c.at, c.file, c.to, found, c.isDamage)
+			t.Errorf("byte %d of %s is %d: found %+v; want corruption: %t", c.at, c.file, c.to, found, c.isDamage)
 		}
 	}
 }
@@ -475,7 +475,7 @@ func TestTornTailsAreNoDamage(t *testing.T) {
 			overwrite(t, fsys, c.file, c.batchAt, b[:size]...)
 		}
 		if found, _ := checkPath(t, fsys, "/d"); len(found) != 1 || found[0].Kind.IsDamage() != c.isDamage {
-			t.Errorf("%s: found %+v, want one finding, which is damage: %t", name, found, c.isDamage)
+			t.Errorf("%s: found %+v, want one finding, which is corruption: %t", name, found, c.isDamage)
 		}
 	}
 }

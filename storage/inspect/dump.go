@@ -225,7 +225,7 @@ func (d *dumper) dumpSmallFile(path string, kind fileKind) error {
 func emitAll[E any](d *dumper, b []byte, parse func([]byte) ([]E, error), item func(*E) Item) error {
 	list, err := parse(b)
 	if err != nil {
-		return fmt.Errorf("the file is damaged: %w", err)
+		return fmt.Errorf("the file is corrupt: %w", err)
 	}
 	for i := range list {
 		if d.isDone() {

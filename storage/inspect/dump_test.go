@@ -276,6 +276,6 @@ func TestDumpOfADamagedLog(t *testing.T) {
 	overwrite(t, fsys, segment0, 8*size+magicAt, 9) // the format
 	want := fmt.Sprintf("0 1 2 3! 4 5! [%d,%d) 6 7 [%d,%d) 9 10", 5*size, 6*size, 8*size, 9*size)
 	if got := outline(t, fsys, segment0, DumpOptions{Records: true}); got != want {
-		t.Errorf("with three damaged batches, got %s; want %s", got, want)
+		t.Errorf("with three corrupt batches, got %s; want %s", got, want)
 	}
 }

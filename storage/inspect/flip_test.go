@@ -101,7 +101,7 @@ func TestEveryFlippedBitIsFound(t *testing.T) {
 					t.Fatal(err)
 				}
 				if found, _ := checkPath(t, fsys, "/d"); len(damageIn(found)) == 0 && !isHarmless(t, name, fsys, rightAnswers) {
-					t.Errorf("bit %d of byte %d was flipped, and the check found %+v; want damage", bit%8, at, found)
+					t.Errorf("bit %d of byte %d was flipped, and the check found %+v; want corruption", bit%8, at, found)
 				}
 				if _, err := f.WriteAt(b[at:at+1], at); err != nil {
 					t.Fatal(err)

@@ -54,7 +54,7 @@ func mustBeRepairedForKafka(t *testing.T, fsys vfs.FS) {
 	t.Helper()
 	found, _ := checkPath(t, fsys, "/d")
 	if damage := damageIn(found); len(damage) > 0 {
-		t.Fatalf("after the repair, the check found %+v; want no damage", damage)
+		t.Fatalf("after the repair, the check found %+v; want no corruption", damage)
 	}
 	names, err := fsys.List("/d")
 	if err != nil {
@@ -183,7 +183,7 @@ func TestInterruptedRepairOfKafkasDirectory(t *testing.T) {
 				afterCrash = fsys
 			}
 			if _, err := readWhole(afterCrash, b.file); err != nil || !hasFileWith(t, afterCrash, "/d/mixed-0", string(damaged)) {
-				t.Fatalf("after %d operations, the segment is gone (%v), or no file has the damaged bytes any more", operations, err)
+				t.Fatalf("after %d operations, the segment is gone (%v), or no file has the corrupt bytes any more", operations, err)
 			}
 			if plans := repairAll(t, afterCrash, cut); len(plans) > 0 && plans[0].Refusal != "" {
 				// After the power cut, a file that was being renamed has both names, with and

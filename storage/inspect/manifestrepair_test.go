@@ -62,8 +62,8 @@ func TestRepairOfTheManifest(t *testing.T) {
 	}
 	lines := strings.SplitAfter(string(b), "\n")
 	damaged := map[string]string{
-		"a line is gone, and another one is damaged": lines[0] + lines[1] + strings.ToUpper(lines[2]) + strings.Join(lines[4:], ""),
-		"all lines but the first are damaged":        lines[0] + strings.Repeat("\x00", len(b)-len(lines[0])),
+		"a line is gone, and another one is corrupt": lines[0] + lines[1] + strings.ToUpper(lines[2]) + strings.Join(lines[4:], ""),
+		"all lines but the first are corrupt":        lines[0] + strings.Repeat("\x00", len(b)-len(lines[0])),
 	}
 	random := rand.New(rand.NewPCG(3, 4))
 	for i := range 8*len(lines[0]) + 40 {

@@ -136,7 +136,7 @@ func mustBeRepaired(t testing.TB, fsys *vfs.Mem, end wire.Offset) {
 	t.Helper()
 	found, _ := checkPath(t, fsys, "/d")
 	if damage := damageIn(found); len(damage) > 0 {
-		t.Fatalf("after the repair, the check found %+v; want no damage", damage)
+		t.Fatalf("after the repair, the check found %+v; want no corruption", damage)
 	}
 	n := &node{fs: fsys.Copy()}
 	n.now.Store(5000)
@@ -354,7 +354,7 @@ func TestRepairOfTheWriteAheadLog(t *testing.T) {
 	}
 	r.Close()
 	if _, err := fsys.Stat(name); err != nil || !hasCopy(t, fsys, damaged) {
-		t.Errorf("the damaged file of the write-ahead log is gone (%v); want it, and a copy", err)
+		t.Errorf("the corrupt file of the write-ahead log is gone (%v); want it, and a copy", err)
 	}
 	if got := consume(t, fsys, false); !maps.Equal(got, before) {
 		t.Errorf("consumers get %v; want %v", got, before)
@@ -478,7 +478,7 @@ func TestRepairKeepsTheEndsOfTransactions(t *testing.T) {
 		plans := repairAll(t, fsys, false)
 		found, _ := checkPath(t, fsys, "/d")
 		if damage := damageIn(found); len(damage) > 0 {
-			t.Errorf("without the batch at offset %d, the check found %+v after the repair; want no damage", b.base, damage)
+			t.Errorf("without the batch at offset %d, the check found %+v after the repair; want no corruption", b.base, damage)
 		}
 		if got, want := consume(t, fsys, false), without(all, plans[0].Lost); !maps.Equal(got, want) {
 			t.Errorf("without the batch at offset %d, consumers get %v; want %v", b.base, got, want)

@@ -80,7 +80,7 @@ func interruptRepair(t *testing.T, cut bool, seed uint64) {
 			t.Fatalf("after %d operations, Run returned %v; want the error of the file system", operations, err)
 		}
 		if !hasCopy(t, afterCrash, damagedSegment) {
-			t.Fatalf("after %d operations, no file has the bytes of the damaged segment any more", operations)
+			t.Fatalf("after %d operations, no file has the bytes of the corrupt segment any more", operations)
 		}
 		if !cut {
 			mustReadEach(t, afterCrash, want, operations)

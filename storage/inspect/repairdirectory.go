@@ -92,7 +92,7 @@ func (r *Repair) lowerRecorded(partition string, end wire.Offset) error {
 
 // errCorruptWAL leaves a corrupt write-ahead log to a start, which knows whether the page cache was lost.
 var errCorruptWAL = errors.New("it is corrupt, so the newest records may be lost. Start the node, which marks the replicas that may lack them. " +
-	"If other damage is left, stop it and repair again")
+	"If other corruption is left, stop it and repair again")
 
 // restore writes into the segments what only the write-ahead log has, as the next start of a killed
 // node would, and removes the write-ahead log. Otherwise the next start would write these bytes at

@@ -28,7 +28,7 @@ type Repaired struct {
 }
 
 // ErrDamageLeft means that a check after the repair has found damage again.
-var ErrDamageLeft = errors.New("there is still damage")
+var ErrDamageLeft = errors.New("there is still corruption")
 
 // spareBytes is how many bytes must stay free on the disk after a repair.
 const spareBytes = 1 << 20

@@ -51,6 +51,6 @@ func asTornTail(f Finding) Finding {
 	}
 	note := f
 	note.Kind, note.End, note.original = UnfinishedTail, f.First, &f
-	note.Detail = "a power cut has torn the unsynced end of the log: " + f.Detail
+	note.Detail = "a power loss has torn the unsynced end of the log: " + f.Detail
 	return note
 }

@@ -25,6 +25,6 @@ func (d *directory) checkWAL() {
 		d.report(Unreadable, name, 0, 0, "%v", errorWithoutPath(err))
 	}
 	for _, damage := range found {
-		d.report(DamagedDirectory, path.Base(damage.File), damage.From, damage.To, "a part of the write-ahead log is damaged, and the next start does not read what follows it")
+		d.report(DamagedDirectory, path.Base(damage.File), damage.From, damage.To, "a part of the write-ahead log is corrupt, and the next start does not read what follows it")
 	}
 }

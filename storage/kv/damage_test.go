@@ -92,7 +92,7 @@ func TestADamagedStoreIsRecreated(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Partition(ConsumerOffsets, 3).Scan(nil, func(_, _ []byte) error { return nil }); err == nil || !errors.Is(fault, ErrDamaged) {
-		t.Errorf("Scan of a damaged store returned %v, and onFault got %v; want an error from Scan, and %q for onFault", err, fault, ErrDamaged)
+		t.Errorf("Scan of a corrupt store returned %v, and onFault got %v; want an error from Scan, and %q for onFault", err, fault, ErrDamaged)
 	}
 	nextStart := vfs.NewMem() // as the next process finds it
 	for _, name := range []string{"offsets", "offsets" + damagedSuffix} {

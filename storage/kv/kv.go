@@ -74,7 +74,7 @@ func OpenWithReserve(dir string, onFault func(error), makeRoom func(error) bool)
 
 // ErrDamaged is wrapped by the error that onFault gets when the store has read damaged data
 // ([Open]). The next start re-creates the store from the logs.
-var ErrDamaged = errors.New("it is damaged; the next start of the node re-creates it from the logs")
+var ErrDamaged = errors.New("it is corrupt; the next start of the node re-creates it from the logs")
 
 // ErrClosed is returned by [Partition.SyncApplied] after Close.
 var ErrClosed = errors.New("offset store closed")

@@ -83,7 +83,7 @@ func TestDamageIsNotCopied(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := c.catchUp(t.Context(), noPause); !errors.Is(err, storage.ErrCorrupt) || c.to.End() != 0 {
-			t.Errorf("damaged %s: the copy ends at %d, and the error is %v; want an empty copy and ErrCorrupt", name, c.to.End(), err)
+			t.Errorf("corrupt %s: the copy ends at %d, and the error is %v; want an empty copy and ErrCorrupt", name, c.to.End(), err)
 		}
 	}
 }

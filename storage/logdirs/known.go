@@ -47,7 +47,7 @@ func readList(fsys vfs.FS, first string) (l list, err error) {
 		return l, err
 	}
 	if err := format.ParseJSON(b, &l); err != nil {
-		return l, fmt.Errorf("%s is damaged: %w. This file lists the log directories of the broker, except the first one. Write the file again: set HasLost to false, and write into Directories an object for each of these log directories, with Path, ID (from the first line of the directory's kraftgo.manifest) and Mount (where its file system is mounted)", name, err)
+		return l, fmt.Errorf("%s is corrupt: %w. This file lists the log directories of the broker, except the first one. Write the file again: set HasLost to false, and write into Directories an object for each of these log directories, with Path, ID (from the first line of the directory's kraftgo.manifest) and Mount (where its file system is mounted)", name, err)
 	}
 	return l, nil
 }

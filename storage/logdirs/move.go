@@ -145,7 +145,7 @@ func (s *Set) finish(ctx context.Context, m *move, from *disk.Disk, c *copier) e
 		return fmt.Errorf("%w: it was deleted, or a directory has failed", ErrCannotMove)
 	}
 	if why := source.Suspect(); why != "" {
-		return fmt.Errorf("%w: damage was found in it: %s", ErrCannotMove, why)
+		return fmt.Errorf("%w: corruption was found in it: %s", ErrCannotMove, why)
 	}
 	err := c.catchUp(ctx, func(context.Context, int, time.Duration) {}) // no pauses, since clients wait
 	if err == nil {

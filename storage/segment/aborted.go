@@ -94,7 +94,7 @@ func (s *Segment) loadAbortedLocked() error {
 	written := len(entries)
 	if !isValid {
 		if entries, err = s.dir.FindAborted(s); err != nil {
-			return fmt.Errorf("rebuild %s%s, which is damaged or lost: %w", s.Path, TxnIndexSuffix, err)
+			return fmt.Errorf("rebuild %s%s, which is corrupt or lost: %w", s.Path, TxnIndexSuffix, err)
 		}
 		written, s.txns.mu.fileIsStale = 0, exists
 	}

@@ -19,7 +19,7 @@ const maxDamagedBytes = 33 << 20
 
 // Error names the offsets and the fault.
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("the records from offset %d to %d are damaged: %v", e.From, e.To-1, e.Err)
+	return fmt.Sprintf("the records from offset %d to %d are corrupt: %v", e.From, e.To-1, e.Err)
 }
 
 // Unwrap returns the fault.

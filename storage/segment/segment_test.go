@@ -322,7 +322,7 @@ func TestIndexFilesDoNotDependOnTheWayOfWriting(t *testing.T) {
 			position += int64(len(h))
 		}
 		if isRight := x.Finish(); isRight == damaged {
-			t.Fatalf("damaged: %v; the check returned %v, want %v", damaged, isRight, !damaged)
+			t.Fatalf("corrupt: %v; the check returned %v, want %v", damaged, isRight, !damaged)
 		}
 		if damaged {
 			if err := x.Repair(); err != nil {
@@ -421,12 +421,12 @@ func TestADamagedIndexEntryIsDamage(t *testing.T) {
 				continue
 			}
 			if !IsDamage(err) {
-				t.Fatalf("a read from offset %d returned %v, want the error of a damaged file", o, err)
+				t.Fatalf("a read from offset %d returned %v, want the error of a corrupt file", o, err)
 			}
 			damages++
 		}
 		if damages == 0 {
-			t.Errorf("all reads succeeded with bit %#x of byte %d flipped in an index entry, want some to find the damage", flip.bit, flip.at)
+			t.Errorf("all reads succeeded with bit %#x of byte %d flipped in an index entry, want some to find the corruption", flip.bit, flip.at)
 		}
 	}
 }

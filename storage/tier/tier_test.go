@@ -173,7 +173,7 @@ func (w *world) copyAgain() {
 	seed, end, files := must(storage.DecodeSeed(seed.Encode())), w.log.End(), w.files
 	begin := func() { must(0, storage.Receiver{Log: w.log}.BeginWith(seed)) }
 	if w.withPowerCut(begin); w.log.Start() != seed.Start {
-		w.Fatalf("after a power cut the log begins at %d, want %d", w.log.Start(), seed.Start)
+		w.Fatalf("after a power loss the log begins at %d, want %d", w.log.Start(), seed.Start)
 	} else if w.files != files {
 		begin()
 	}

@@ -162,7 +162,7 @@ func TestAPowerLossDuringErasureChangesNoRecovery(t *testing.T) {
 					}
 				}
 				if damage, findErr := FindDamage(after, "/d", testDirectoryID); err != nil || findErr != nil || len(damage) > 0 {
-					t.Errorf("seed %d: %v, %v, damage %v", seed, err, findErr, damage)
+					t.Errorf("seed %d: %v, %v, corruption %v", seed, err, findErr, damage)
 				}
 				time.Sleep(delay) // so that records come during the erasure
 				return nil

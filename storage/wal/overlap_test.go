@@ -121,7 +121,7 @@ func checkPowerCut(fs vfs.FS, synced, durable int) error {
 	case next < int64(durable):
 		return fmt.Errorf("durable entries are lost: %d to %d", next, durable-1)
 	case len(found) > 0:
-		return fmt.Errorf("a power cut counts as damage: %v", found)
+		return fmt.Errorf("a power loss counts as corruption: %v", found)
 	}
 	removals := 0
 	_ = Remove(vfs.Inject(fs, func(op vfs.Op, _ string) error {
@@ -134,7 +134,7 @@ func checkPowerCut(fs vfs.FS, synced, durable int) error {
 		return nil
 	}), "/d")
 	if found, _ := FindDamage(fs, "/d", testDirectoryID); len(found) > 0 {
-		return fmt.Errorf("an interrupted Remove counts as damage: %v", found)
+		return fmt.Errorf("an interrupted Remove counts as corruption: %v", found)
 	}
 	return errors.Join(err, findErr)
 }
@@ -161,7 +161,7 @@ func TestDamageIsFoundInAllButTheLastWrites(t *testing.T) {
 				found, err := FindDamage(fs, "/d", testDirectoryID)
 				isFound := len(found) == 1 && found[0].File == name && found[0].From == from
 				if err != nil || isFound != (i < groups-maxInFlight) {
-					t.Errorf("group %d, damaged at byte %d: found %v (%v)", i, at, found, err)
+					t.Errorf("group %d, corrupt at byte %d: found %v (%v)", i, at, found, err)
 				}
 			}
 		}
@@ -197,7 +197,7 @@ func TestDamageThatHidesAFileIsFound(t *testing.T) {
 			f, _ := fs.Open(c.file)
 			_, _ = f.WriteAt(c.bytes, c.at)
 			if found, err := FindDamage(fs, "/d", testDirectoryID); len(found) != 1 || found[0].File != c.file {
-				t.Errorf("%s: found %v (%v), want damage in %s", name, found, err, c.file)
+				t.Errorf("%s: found %v (%v), want corruption in %s", name, found, err, c.file)
 			}
 		}
 	})

@@ -147,7 +147,7 @@ func TestAConversionHidesNoDamage(t *testing.T) {
 	h := batchOfSizes(t, CodecNone, 100)
 	h[len(h)-50] ^= 1
 	if set, err := ToLegacy(nil, h, 1, 0, 1<<20); !errors.Is(err, ErrCRC) {
-		t.Errorf("a damaged batch is converted to %d bytes, %v; want ErrCRC", len(set), err)
+		t.Errorf("a corrupt batch is converted to %d bytes, %v; want ErrCRC", len(set), err)
 	}
 }
 

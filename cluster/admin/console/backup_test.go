@@ -164,9 +164,9 @@ func TestTroubleOfTheBackupIsLinkedAndWarnedOf(t *testing.T) {
 		h, _ := w.cluster.Health(w.ctx) // empty after an error
 		return slices.ContainsFunc(h.Problems, func(p operate.Problem) bool { return p.Kind == operate.BackupFailing })
 	})
-	if r := u.want("/", "the newest exact point of the backup is"); !strings.Contains(r.body, `<a href="/backup">Show the details`) {
+	if r := u.want("/", "the newest consistent point of the backup is"); !strings.Contains(r.body, `<a href="/backup">Show the details`) {
 		t.Errorf("the overview has no link from the problem to /backup: %s", r.text())
 	}
-	u.want("/backup", "warning the newest exact point of the backup is")
+	u.want("/backup", "warning the newest consistent point of the backup is")
 	u.wantText(u.deleteTopic("t", "The backup has a problem"), http.StatusOK, "Records may be lost")
 }

@@ -234,7 +234,7 @@ func (s *session) encodeCursor(c cursor) string {
 	return text
 }
 
-var errCursor = errors.New("this link to a page of records is damaged or out of date; begin again with the Records tab")
+var errCursor = errors.New("this link to a page of records is corrupt or out of date; begin again with the Records tab")
 
 func (s *session) decodeCursor(text string) (cursor, error) {
 	if id, ok := strings.CutPrefix(text, "."); ok {

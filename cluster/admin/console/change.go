@@ -226,7 +226,7 @@ func readForm(w http.ResponseWriter, r *http.Request) bool {
 		refuse(w, http.StatusRequestEntityTooLarge, "The form is too large",
 			fmt.Sprintf("It may have %d KiB%s. That is the console's own limit. Go back and shorten it, or use %s.", tooLarge.Limit>>10, size, command))
 	} else if err != nil {
-		refuse(w, http.StatusBadRequest, "The form is damaged", err.Error())
+		refuse(w, http.StatusBadRequest, "The form is corrupt", err.Error())
 	}
 	return err == nil
 }

@@ -177,7 +177,7 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err := r.ParseForm(); err != nil {
-		c.showLogin(w, r, http.StatusBadRequest, "The form is damaged, or longer than 64 KiB.")
+		c.showLogin(w, r, http.StatusBadRequest, "The form is corrupt, or longer than 64 KiB.")
 		return
 	}
 	s, err := c.authenticateForm(r)

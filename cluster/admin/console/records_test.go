@@ -179,7 +179,7 @@ func TestOddRecordsAreShownCutAndExportedWhole(t *testing.T) {
 	u.want("/topics/t/record?partition=0&offset=8", "too large to print")
 	u.want("/topics/t/records?value=Oslo", `{"city":"Oslo"}`)
 	u.want("/topics/t/records?value=/(.%3F){1000}x/", "too long")
-	u.want("/topics/t/records?cursor=_", "damaged")
+	u.want("/topics/t/records?cursor=_", "corrupt")
 	u.want("/topics/t/record?partition=0&offset=99", "no record at offset 99")
 	rows, err := csv.NewReader(strings.NewReader(u.do("/topics/t/export?format=CSV&from=4", nil).body)).ReadAll()
 	if w.check(err); len(rows) != 6 || rows[1][4]+" "+rows[1][6] != "AAEC/w== value" || rows[2][4] != `{"city":"Oslo"}` || rows[4][4] != "'"+cases[7].value {

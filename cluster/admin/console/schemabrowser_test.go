@@ -37,7 +37,7 @@ func TestBrowserRegistersASchemaWithTheUsersRights(t *testing.T) {
 	b.open(registerForm + "?subject=orders-value")
 	b.submit("#change form", values("schema", next))
 	b.follow("#change button", "Register")
-	b.want("No ACL gives you this permission", `User:reader needs the right WRITE on the topic "orders"`)
+	b.want("No ACL gives you this permission", `User:reader needs the permission WRITE on the topic "orders"`)
 	wantVersions(2)
 
 	b.follow("button", "Log out")

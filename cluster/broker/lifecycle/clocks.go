@@ -96,7 +96,7 @@ func (l *Supervisor) noteClock(ctx context.Context, id wire.BrokerID, isFarOff b
 	switch {
 	case err != nil: // the broker's next heartbeat causes another try
 	case isFarOff:
-		l.opts.Log.Warn("broker's clock is far off; it gets no leadership that another broker can have", "broker", id)
+		l.opts.Log.Warn("broker's clock is skewed; it gets no leadership that another broker can have", "broker", id)
 	default:
 		l.opts.Log.Info("broker's clock agrees with the cluster's time again", "broker", id)
 	}

@@ -24,5 +24,5 @@ func (l *Supervisor) HashComparisons() (equal, different int64) {
 }
 
 // OlderCopyHint is a part of the errors of a node whose metadata differs from the controller's.
-const OlderCopyHint = "If another node has returned from an older copy of its disk, keep this directory: it may have the only copy of records. " +
+const OlderCopyHint = "If another node has returned from a stale snapshot of its disk, keep this directory: it may have the only copy of records. " +
 	"See 'A node returns from a stale snapshot' in 'kraftgo manual repair'"

@@ -101,7 +101,7 @@ func (p poll) isMajority(n int) bool { return 2*n > p.voters }
 
 func (d Dispute) outvoted(ours StateHash, p poll) error {
 	return fmt.Errorf("the metadata of broker %d is not that of the controller: at index %d it has hash %s, and %d of %d voters have %s. "+
-		"The broker stops, because its responses to clients may be wrong. %s. Otherwise start it again; if this comes back, its copy of the metadata is damaged on disk. "+
+		"The broker stops, because its responses to clients may be wrong. %s. Otherwise start it again; if this comes back, its copy of the metadata is corrupt on disk. "+
 		"Then replace or recover this node: see 'Corrupt metadata' in 'kraftgo manual repair'",
 		d.Broker, ours.Index, ours.Hash, p.opposing, p.voters, p.opposingHash, OlderCopyHint)
 }

@@ -100,7 +100,7 @@ func (l *Supervisor) commitElections(ctx context.Context, surveyed *metadata.Ima
 		}
 	}
 	for id, count := range behind {
-		l.opts.Log.Warn("eligible replicas of a broker lack records that others have, and were not elected; it may have returned from an older copy of its disk", "broker", id, "partitions", count)
+		l.opts.Log.Warn("eligible replicas of a broker lack records that others have, and were not elected; it may have returned from a stale snapshot of its disk", "broker", id, "partitions", count)
 	}
 	return elected
 }

@@ -40,7 +40,7 @@ func (l *Supervisor) compareFollowers(ctx context.Context, surveyed *metadata.Im
 		return records
 	})
 	if err == nil && len(records) > 0 { // after an error, the next round tries again
-		l.opts.Log.Warn("followers lack committed records, and are not eligible until they have caught up; a broker may have returned from an older copy of its disk", "partitions", len(records))
+		l.opts.Log.Warn("followers lack committed records, and are not eligible until they have caught up; a broker may have returned from a stale snapshot of its disk", "partitions", len(records))
 	}
 	return true
 }

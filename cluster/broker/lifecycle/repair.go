@@ -117,7 +117,7 @@ func (l *Supervisor) findLeaders(ctx context.Context, h *repairState, now time.T
 	remaining := control.CountDamaged(l.opts.Quorum.Image(), leaderless, survey)
 	if remaining > 0 && complete && now.Sub(h.lastLogged) > time.Minute {
 		h.lastLogged = now
-		l.opts.Log.Error("partitions have no leader, because the replicas that were in sync last are damaged, and other replicas may lack acknowledged records; 'kraftgo topic elect --all --unclean' makes the most complete sound replica of each partition the leader, or else a damaged one with only the records before the damage. To keep those after the damage too, first stop the nodes with the damaged replicas, and run 'kraftgo storage repair' there", "partitions", remaining)
+		l.opts.Log.Error("partitions have no leader, because the replicas that were in sync last are corrupt, and other replicas may lack acknowledged records; 'kraftgo topic elect --all --unclean' makes the most complete intact replica of each partition the leader, or else a corrupt one with only the records before the corruption. To keep those after the corruption too, first stop the nodes with the corrupt replicas, and run 'kraftgo storage repair' there", "partitions", remaining)
 	}
 }
 

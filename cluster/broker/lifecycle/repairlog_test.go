@@ -58,7 +58,7 @@ func TestOnlyReportedDamageIsLoggedAsDamage(t *testing.T) {
 		"an eligible broker returns": {[]wire.BrokerID{2}, "true", []metadata.Record{&metadata.BrokerState{Broker: 2}}, false},
 		"the broker stops":           {nil, "false", []metadata.Record{&metadata.BrokerState{Broker: 1, Fenced: true}}, false},
 		"the topic is deleted":       {nil, "false", []metadata.Record{&metadata.RemoveTopic{Topic: topic}}, false},
-		"the replica is damaged":     {nil, "false", nil, true},
+		"the replica is corrupt":     {nil, "false", nil, true},
 	} {
 		q := openSoleVoter(t)
 		controller := NewController(q, nil)
@@ -79,8 +79,8 @@ func TestOnlyReportedDamageIsLoggedAsDamage(t *testing.T) {
 				return []control.ReplicaState{{Suspect: c.isDamaged}}, change(c.duringSurvey...)
 			},
 		}).findLeaders(t.Context(), &repairState{}, time.Now())
-		if strings.Contains(log.String(), "are damaged") != c.isDamaged {
-			t.Errorf("%s: the log is %q; want damage in it: %t", name, log.String(), c.isDamaged)
+		if strings.Contains(log.String(), "are corrupt") != c.isDamaged {
+			t.Errorf("%s: the log is %q; want corruption in it: %t", name, log.String(), c.isDamaged)
 		}
 	}
 }

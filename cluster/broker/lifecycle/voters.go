@@ -81,10 +81,10 @@ func (l *Supervisor) handOver(step *control.QuorumStep) error {
 		return err
 	}
 	if err != nil {
-		l.opts.Log.Warn("could not hand over the leadership of the quorum", "directory", step.Directory, "reason", step.Why, "error", err)
+		l.opts.Log.Warn("could not transfer the leadership of the quorum", "directory", step.Directory, "reason", step.Why, "error", err)
 		return err
 	}
-	l.opts.Log.Info("handed over the leadership of the quorum", "directory", step.Directory, "address", step.Address, "reason", step.Why)
+	l.opts.Log.Info("transferred the leadership of the quorum", "directory", step.Directory, "address", step.Address, "reason", step.Why)
 	return nil
 }
 

@@ -65,10 +65,10 @@ func (p *Placement) acceptElected(key wire.TopicIDPartition, leader wire.BrokerI
 	}
 	why, end := log.Suspect(), log.End()
 	if err := log.Accept(); err != nil {
-		p.opts.Log.Error("could not repair a damaged replica that was elected", "directory", log.Dir(), "error", err)
+		p.opts.Log.Error("could not repair a corrupt replica that was elected", "directory", log.Dir(), "error", err)
 		return
 	}
-	p.opts.Log.Warn("a damaged replica was elected, and leads with what is left", "directory", log.Dir(), "damage", why, "end", log.End(), "cut", end-log.End())
+	p.opts.Log.Warn("a corrupt replica was elected, and leads with what is left", "directory", log.Dir(), "damage", why, "end", log.End(), "cut", end-log.End())
 }
 
 // maxEpochStarts is how many leader epochs this broker reports for a replica: the last ones in its

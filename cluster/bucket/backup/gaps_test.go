@@ -114,15 +114,15 @@ func TestWhichTopicsARestoreNeeds(t *testing.T) {
 		skipsDamage, takesOver bool
 		want                   string // the empty topics, or the error
 	}{
-		"all":                       {takesOver: true, want: "[]"},
-		"one":                       {topics: "orders", want: "[pay.eu pay.us]"},
-		"an exclusion wins":         {topics: "pay*", excluded: "*.us", want: "[orders pay.us]"},
-		"only the internal ones":    {excluded: "*", want: "[orders pay.eu pay.us]"},
-		"a misspelt name":           {topics: "orders order", want: `no topic "order"`},
-		"a broken pattern":          {excluded: "[", want: "no topic"},
-		"an internal topic":         {excluded: control.OffsetsTopic, want: "always restored"},
-		"a take-over of some":       {topics: "orders", takesOver: true, want: "cannot take over"},
-		"a take-over past a damage": {skipsDamage: true, takesOver: true, want: "[]"},
+		"all":                           {takesOver: true, want: "[]"},
+		"one":                           {topics: "orders", want: "[pay.eu pay.us]"},
+		"an exclusion wins":             {topics: "pay*", excluded: "*.us", want: "[orders pay.us]"},
+		"only the internal ones":        {excluded: "*", want: "[orders pay.eu pay.us]"},
+		"a misspelt name":               {topics: "orders order", want: `no topic "order"`},
+		"a broken pattern":              {excluded: "[", want: "no topic"},
+		"an internal topic":             {excluded: control.OffsetsTopic, want: "always restored"},
+		"a take-over of some":           {topics: "orders", takesOver: true, want: "cannot take over"},
+		"a take-over past a corruption": {skipsDamage: true, takesOver: true, want: "[]"},
 	} {
 		s := restoreScope{strings.Fields(c.topics), strings.Fields(c.excluded), c.skipsDamage}
 		got := fmt.Sprint(s.emptyTopics(topics))

@@ -70,7 +70,7 @@ func (o *order) finish(p *bucket.Point, err error) {
 	if err == nil {
 		o.parent = p.Parent
 		if o.point = p.Name; o.mark != "" && !p.Name.IsExact {
-			err = fmt.Errorf("nothing was marked, since the point is loose: %s", strings.Join(p.WhyLoose, "; "))
+			err = fmt.Errorf("nothing was marked, since the point is inconsistent: %s", strings.Join(p.WhyLoose, "; "))
 		}
 	}
 	o.done <- err

@@ -45,7 +45,7 @@ func (r *regainer) run(ctx context.Context) error {
 	}
 	r.leavesRecords = r.row.Offsets() > 0 && (r.log.Start() > r.row.Chain.Start || r.log.End() < r.row.End.Offset)
 	if r.leavesRecords {
-		r.logger.Error("nothing proves that the bucket continues the log of the new leader, which keeps its own records; 'kraftgo topic restore' has the others for the window of the backup",
+		r.logger.Error("nothing proves that the bucket continues the log of the new leader, which keeps its own records; 'kraftgo topic restore' has the others for the backup's retention window",
 			"point", r.point.Name.Number, "end", before.end, "end_in_bucket", r.row.End.Offset)
 	}
 	if r.log.Start() < before.first || r.log.End() > before.end {

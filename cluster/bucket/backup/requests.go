@@ -108,7 +108,7 @@ func (s *Service) list(m *metadata.Image, q *backupstatus.Request, by Caller) (a
 		shown := s.describeRestore(r)
 		if !by.MayAlter { // these name groups, producers and the bucket
 			if shown.SkippedGroups, shown.Aborted = nil, nil; shown.Problem != "" {
-				shown.Problem = "the reason needs the right alter on the cluster"
+				shown.Problem = "the reason needs the permission alter on the cluster"
 			}
 		}
 		a.Restores = append(a.Restores, shown)

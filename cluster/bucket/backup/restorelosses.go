@@ -61,7 +61,7 @@ func agreeOnLosses(byBroker map[wire.BrokerID][]partitionLoss, replicasOf func(p
 func logLosses(log *slog.Logger, losses []partitionLoss) {
 	for _, l := range losses {
 		for _, gap := range l.Gaps {
-			log.Warn("the restore has skipped damage: " + gap.String())
+			log.Warn("the restore has skipped corruption: " + gap.String())
 		}
 		for _, gap := range l.Unreadable {
 			log.Warn("a lost piece is too old to be skipped: " + gap.String() + ". Consumers wait there, until the object is back or 'kraftgo topic trim' has passed it")

@@ -94,7 +94,7 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 		n.Log.Warn("the topics that were not chosen are restored without their records", "count", len(empty), "topics", strings.Join(empty[:min(len(empty), maxListed)], ","))
 	}
 	if !p.Name.IsExact {
-		n.Log.Warn("this point is loose, so "+bucket.LooseRisk, "point", p.Name.Number, "why", strings.Join(p.WhyLoose, "; "))
+		n.Log.Warn("this point is inconsistent, so "+bucket.LooseRisk, "point", p.Name.Number, "why", strings.Join(p.WhyLoose, "; "))
 	}
 	n.Log.Info("restoring the cluster", "bucket", b.Address, "point", p.Name.Number, "time", p.Name.At(), "kind", p.Name.Kind(), "partitions", p.Partitions, "nodes", note.Nodes)
 	return append(control.BeginRestore(content.Records), setNote(nil, restoreKey, note)...), nil

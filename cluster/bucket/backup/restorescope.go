@@ -61,7 +61,7 @@ func (s restoreScope) check(portable []metadata.Record, takesOver bool) error {
 		})
 		switch {
 		case control.InternalTopic(pattern):
-			return fmt.Errorf("topic %s is always restored: leave its name out. --skip-damage goes on past damage in it", pattern)
+			return fmt.Errorf("topic %s is always restored: leave its name out. --skip-damage goes on past corruption in it", pattern)
 		case !isMatched:
 			return fmt.Errorf("the point has no topic %.250q: correct the name, in which * stands for any text, or choose a time at which it existed with --at", pattern)
 		}

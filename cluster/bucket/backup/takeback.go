@@ -14,7 +14,7 @@ import (
 
 func takenOverError(address, cluster string, newest bucket.PointName) error {
 	return fmt.Errorf("cluster %s has taken over %s, so it cannot be adopted without --force. The newest point there is %d of %s. If that cluster is given up, "+
-		"'kraftgo bucket adopt --force' stops its backup, and keeps its records for one window", cluster, address, newest.Number, newest.At().Format(time.RFC3339))
+		"'kraftgo bucket adopt --force' stops its backup, and keeps its records for one retention window", cluster, address, newest.Number, newest.At().Format(time.RFC3339))
 }
 
 // serveTiers returns the tiers of the partitions that this broker leads.

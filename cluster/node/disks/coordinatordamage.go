@@ -162,8 +162,8 @@ func (c *coordinatorDamage) handOver(topic string, place damagedPlace) {
 	d := c.directories
 	attributes := []any{"topic", topic, "partition", place.partition.Partition, "offset", place.at}
 	if err := d.reportOffline(d.opts.Context, []wire.TopicIDPartition{place.partition}); err != nil {
-		d.opts.Log.Warn("could not hand over a coordinator whose log is damaged; trying again", append(attributes, "error", err)...)
+		d.opts.Log.Warn("could not transfer a coordinator whose log is corrupt; trying again", append(attributes, "error", err)...)
 		return
 	}
-	d.opts.Log.Warn("a coordinator has met damage in its log, and has handed over to another replica", attributes...)
+	d.opts.Log.Warn("a coordinator has met corruption in its log, and has stepped down for another replica", attributes...)
 }

@@ -325,7 +325,7 @@ func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 		},
 		CopyRecords: d.copyRecords, CopyMissing: d.copyMissing, OnDamage: d.logDamage,
 		OnUncleanable: func(id wire.TopicIDPartition, err error) {
-			d.opts.Log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has free space, after damage in the log was repaired, and at least every ten minutes", "topic", d.topicName(id.Topic), "partition", id.Partition, "error", err)
+			d.opts.Log.Error("compacted log cannot be cleaned, and grows from now on; the node tries again when a full disk has free space, after corruption in the log was repaired, and at least every ten minutes", "topic", d.topicName(id.Topic), "partition", id.Partition, "error", err)
 		},
 		BeforeClean: func(id wire.TopicIDPartition) (wire.Offset, error) {
 			return d.opts.BeforeClean(d.topicName(id.Topic), id)

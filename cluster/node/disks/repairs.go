@@ -124,8 +124,8 @@ func (d *Directories) askForMissing(ctx context.Context, b *metadata.BrokerInfo,
 func (d *Directories) logDamage(key wire.TopicIDPartition, damage disk.Damage) {
 	attributes := []any{"topic", d.topicName(key.Topic), "partition", key.Partition, "from_offset", damage.From, "to_offset", damage.To, "damage", damage.Err}
 	if damage.IsRepaired {
-		d.opts.Log.Warn("damaged records were replaced by those of another replica; check the disk if this happens again", attributes...)
+		d.opts.Log.Warn("corrupt records were replaced by those of another replica; check the disk if this happens again", attributes...)
 		return
 	}
-	d.opts.Log.Error("damaged records could not be replaced by those of another replica; 'kraftgo cluster health' names the next step", append(attributes, "error", damage.RepairError)...)
+	d.opts.Log.Error("corrupt records could not be replaced by those of another replica; 'kraftgo cluster health' names the next step", append(attributes, "error", damage.RepairError)...)
 }

@@ -18,7 +18,7 @@ import (
 // isSecure says that it has the authority or the certificate of a secure cluster.
 func (l *Settings) CheckRestore(original datadir.LastStart, endpoints []sockets.Endpoint, isSecure bool) error {
 	if original.IsSecure && !isSecure {
-		return errors.New("the backup is of a cluster that was founded with --secure: give --secure to the restore too. It makes a new authority, and a new password for the administrator")
+		return errors.New("the backup is of a cluster that was created with --secure: give --secure to the restore too. It makes a new CA, and a new password for the administrator")
 	}
 	var errs []error
 	lacking := lackingSettings(original, l.given)

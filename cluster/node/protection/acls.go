@@ -30,8 +30,8 @@ func (s *Security) hasLostProtection() bool {
 func (s *Security) RestoreProtection(controller *lifecycle.Controller, settings control.Settings) {
 	if !api.EnforcesACLs(settings) {
 		if s.hasLostProtection() {
-			s.opts.Log.Warn("this cluster was founded with --secure, but a config request has removed cluster.acls: every client that logs in may do everything. " +
-				"Grant the users their rights, and then restart each node once with --set cluster.acls=enforced")
+			s.opts.Log.Warn("this cluster was created with --secure, but a config request has removed cluster.acls: every client that logs in may do everything. " +
+				"Grant the users their permissions, and then restart each node once with --set cluster.acls=enforced")
 		}
 		return
 	}

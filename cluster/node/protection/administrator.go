@@ -91,7 +91,7 @@ func (s *Security) writeLogin(password string) error {
 		// Without a ca.crt, only the operator knows which authority clients have to trust.
 		var err error
 		if trusted, err = tlskeys.DirectoryAuthority(tlskeys.ForListener(s.opts.Settings, e.Name, e.Protocol)["ssl.keystore.location"]); err != nil {
-			return fmt.Errorf("the authority for the administrator's file: %w", err)
+			return fmt.Errorf("the CA for the administrator's file: %w", err)
 		}
 	}
 	if trusted != nil {

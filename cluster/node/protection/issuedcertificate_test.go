@@ -16,6 +16,6 @@ func TestTheIssuedCertificateIsRenewedByTheWallClock(t *testing.T) {
 		}
 	}
 	if wrong := time.Unix(60, 0); wrong.Add(authorityLifetime+clockLag(wrong)).Year() < 2045 {
-		t.Error("an authority that is made in 1970 expires before 2045, want it to outlast the correction of the clock")
+		t.Error("a CA that is made in 1970 expires before 2045, want it to outlast the correction of the clock")
 	}
 }

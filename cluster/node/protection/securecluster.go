@@ -47,7 +47,7 @@ func (s *Security) OpenAuthority(dir *datadir.Dir) error {
 		return nil
 	}
 	if s.authority, err = tlskeys.ReadAuthority(authority, nil); err != nil {
-		return fmt.Errorf("the authority of the cluster (authority.pem in %s): %w; copy the file of another node", c.Data, err)
+		return fmt.Errorf("the CA of the cluster (authority.pem in %s): %w; copy the file of another node", c.Data, err)
 	}
 	maps.Copy(c.Settings, SecureSettings(c.Settings, c.Data))
 	return nil
@@ -64,7 +64,7 @@ func (s *Security) chooseAuthority() (authority []byte, isNew bool, err error) {
 		// A node with a certificate of its own issues none. It has an authority nevertheless, since
 		// that file makes every later start a secure one.
 		if authority, err = newAuthority(); err != nil {
-			return nil, false, fmt.Errorf("make an authority for the cluster: %w", err)
+			return nil, false, fmt.Errorf("make a CA for the cluster: %w", err)
 		}
 		return authority, true, nil
 	case c.Join:
@@ -74,12 +74,12 @@ func (s *Security) chooseAuthority() (authority []byte, isNew bool, err error) {
 	case err != nil:
 		return nil, false, err
 	case c.Found && authority != nil:
-		return nil, false, fmt.Errorf("%s has the files of a secure cluster whose founding was interrupted: run 'kraftgo init --secure --data %s' again, or remove the directory", c.Data, escape.Word(c.Data))
+		return nil, false, fmt.Errorf("%s has the files of a secure cluster whose creation was interrupted: run 'kraftgo init --secure --data %s' again, or remove the directory", c.Data, escape.Word(c.Data))
 	case c.RequireSecure && authority == nil:
 		return nil, false, fmt.Errorf("data directory %s holds a node that did not begin as a secure one, and it would serve clients without logins. "+
-			"Start it without --secure, the administrator's password and the authority, and see 'kraftgo manual securing'; or give an empty directory", c.Data)
+			"Start it without --secure, the administrator's password and the CA, and see 'kraftgo manual securing'; or give an empty directory", c.Data)
 	case c.RequireSecure && c.Authority != nil && !bytes.Equal(c.Authority, authority):
-		c.Log.Info("the authority in the settings replaces the one in the data directory; clients must trust it")
+		c.Log.Info("the CA in the settings replaces the one in the data directory; clients must trust it")
 		return c.Authority, true, nil
 	}
 	return authority, false, nil
@@ -91,7 +91,7 @@ func (s *Security) CheckClusterIsSecure(self wire.BrokerID) error {
 	if acls, _ := control.Founded(s.opts.Image(), control.ACLsSetting); !s.opts.RequireSecure || acls == "enforced" {
 		return nil
 	}
-	return fmt.Errorf("the cluster of the seeds was not founded with --secure, so this node does not serve it. Take the node out with 'kraftgo node remove %d', and empty %s. "+
+	return fmt.Errorf("the cluster of the seeds was not created with --secure, so this node does not serve it. Take the node out with 'kraftgo node remove %d', and empty %s. "+
 		"Then start it with the seeds of a secure cluster, or as the other nodes are started", self, s.opts.Data)
 }
 

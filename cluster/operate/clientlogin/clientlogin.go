@@ -51,7 +51,7 @@ func Options(properties map[string]string) (options []kgo.Opt, notes []string, e
 			return nil, nil, err
 		}
 		if strings.EqualFold(properties["enable.ssl.certificate.verification"], "false") {
-			notes = append(notes, "enable.ssl.certificate.verification=false is ignored; name the brokers' authority in ssl.ca.location")
+			notes = append(notes, "enable.ssl.certificate.verification=false is ignored; name the brokers' CA in ssl.ca.location")
 		}
 		options = append(options, kgo.Dialer(withTLS(new(net.Dialer).DialContext, config, commandDialTimeout)))
 	}

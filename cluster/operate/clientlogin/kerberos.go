@@ -67,7 +67,7 @@ func kerberosClient(properties, login map[string]string, isPortable bool) (clien
 // recoverFromParser turns a panic into an error. The library's parsers do not check all their indexes.
 func recoverFromParser(err *error) {
 	if recover() != nil {
-		*err = errors.New("krb5.conf, the keytab or the ticket is damaged")
+		*err = errors.New("krb5.conf, the keytab or the ticket is corrupt")
 	}
 }
 
@@ -137,12 +137,12 @@ func encodeKerberosLogin(portable, login map[string]string) (notes []string, err
 // which quote their input.
 func decodeKerberosLogin(portable map[string]string) (k kerberosLogin, err error) {
 	if k.config, err = krb5config.NewFromString(portable[kerberosConfigProperty]); err != nil || portable[kerberosConfigProperty] == "" {
-		return k, errors.New(kerberosConfigProperty + " is missing or damaged: want the text of krb5.conf")
+		return k, errors.New(kerberosConfigProperty + " is missing or corrupt: want the text of krb5.conf")
 	}
 	if text := portable[ticketProperty]; text != "" {
 		var t portableTicket
 		if json.Unmarshal([]byte(text), &t) != nil {
-			return k, errors.New(ticketProperty + " is damaged")
+			return k, errors.New(ticketProperty + " is corrupt")
 		}
 		c := &credentials.Credential{
 			Key: types.EncryptionKey{KeyType: t.KeyType, KeyValue: t.Key}, Ticket: t.Ticket,
@@ -156,7 +156,7 @@ func decodeKerberosLogin(portable map[string]string) (k kerberosLogin, err error
 	k.keys = keytab.New()
 	keys, err := base64.StdEncoding.DecodeString(portable[keytabProperty])
 	if err != nil || k.keys.Unmarshal(keys) != nil {
-		return k, errors.New(keytabProperty + " is missing or damaged: want a keytab in base64")
+		return k, errors.New(keytabProperty + " is missing or corrupt: want a keytab in base64")
 	}
 	return k, nil
 }

@@ -77,9 +77,9 @@ func TestPortableOptionsRefuseFilesAndProviders(t *testing.T) {
 		{kerberos + " keyTab=" + pemFile + ";", `"keyTab" is refused`},
 		{kerberos + " useTicketCache=true;", `"useTicketCache" is refused`},
 		{kerberos + ";", kerberosConfigProperty + " is missing"},
-		{kerberos + config + keytabProperty + "=" + base64.StdEncoding.EncodeToString([]byte("\x05\x02\x00\x00\x01\x00hunter2")), keytabProperty + " is missing or damaged"},
-		{kerberos + config + ticketProperty + "=hunter2", ticketProperty + " is damaged"},
-		{kerberos + ";|" + kerberosConfigProperty + "=[realms]\nA = {\nkdc\n}\n}", "damaged"},
+		{kerberos + config + keytabProperty + "=" + base64.StdEncoding.EncodeToString([]byte("\x05\x02\x00\x00\x01\x00hunter2")), keytabProperty + " is missing or corrupt"},
+		{kerberos + config + ticketProperty + "=hunter2", ticketProperty + " is corrupt"},
+		{kerberos + ";|" + kerberosConfigProperty + "=[realms]\nA = {\nkdc\n}\n}", "corrupt"},
 	} {
 		_, err := PortableOptions(parseProperties(c.properties), nil)
 		if text := fmt.Sprint(err); !strings.Contains(text, c.want) || strings.Contains(text, "hunter2") {

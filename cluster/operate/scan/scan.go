@@ -250,7 +250,7 @@ func (sc *Scanner) readBatches(ctx context.Context, s *Span, p *kmsg.FetchRespon
 			err = h.CheckCRC()
 		}
 		if err != nil {
-			s.Err = fmt.Errorf("offset %d is damaged: %w", s.Next, err)
+			s.Err = fmt.Errorf("offset %d is corrupt: %w", s.Next, err)
 			return
 		}
 		for ; len(transactions) > 0 && transactions[0].FirstOffset <= int64(h.LastOffset()); transactions = transactions[1:] {

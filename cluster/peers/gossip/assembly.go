@@ -130,7 +130,7 @@ func Assemble(ctx context.Context, o AssemblyOptions) (member string, err error)
 			if err := errors.Join(faults...); err != nil {
 				attributes = append(attributes, "error", err)
 			}
-			o.Log.Info("waiting for a cluster to join, or for enough nodes to found a new one; the seeds must name all nodes of a new cluster", attributes...)
+			o.Log.Info("waiting for a cluster to join, or for enough nodes to create a new one; the seeds must name all nodes of a new cluster", attributes...)
 			loggedAt = time.Now()
 		}
 		if !backoff.Sleep(ctx, wait) {

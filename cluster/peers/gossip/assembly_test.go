@@ -144,6 +144,6 @@ func TestNodesAssemble(t *testing.T) {
 	mu.Unlock()
 	running.Wait()
 	if len(founded) != 1 {
-		t.Errorf("%d of 3 nodes have to found a cluster, want 1", len(founded))
+		t.Errorf("%d of 3 nodes have to create a cluster, want 1", len(founded))
 	}
 }

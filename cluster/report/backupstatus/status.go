@@ -90,7 +90,7 @@ func (u *Maintenance) LastCheck() string {
 	if u.Checked.Number == 0 {
 		return "no check has succeeded yet"
 	}
-	return fmt.Sprintf("the last sound check was that of point %d, of %s", u.Checked.Number, u.Checked.Time.Format(time.RFC3339))
+	return fmt.Sprintf("the last successful check was that of point %d, of %s", u.Checked.Number, u.Checked.Time.Format(time.RFC3339))
 }
 
 // Damage is the last loss of objects that the cluster has found in its bucket. Later points do without them.
@@ -128,9 +128,9 @@ func (s *Status) Trouble() string {
 	case s.Damage != nil && s.Problem == "" && s.Now.Sub(s.Damage.FoundAt) < damageAlarm:
 		return s.Damage.String()
 	case s.NewestExact == nil && why != "":
-		return "the backup has no exact point yet: " + why
+		return "the backup has no consistent point yet: " + why
 	case s.NewestExact != nil && (s.Problem != "" || s.Now.Sub(s.NewestExact.Time) > s.MaxAge()):
-		return strings.TrimSuffix(fmt.Sprintf("the newest exact point of the backup is %s old: %s", s.Now.Sub(s.NewestExact.Time).Round(time.Second), why), ": ")
+		return strings.TrimSuffix(fmt.Sprintf("the newest consistent point of the backup is %s old: %s", s.Now.Sub(s.NewestExact.Time).Round(time.Second), why), ": ")
 	case len(s.Lacking) > 0:
 		return s.describeLacking()
 	}
@@ -157,9 +157,9 @@ func (s *Status) UndeleteRisk() string {
 	case trouble != "":
 		return trouble
 	case s.NewestExact == nil:
-		return "the backup has no exact point yet"
+		return "the backup has no consistent point yet"
 	case s.Newest != nil && s.Newest.Number > s.NewestExact.Number+1: // one election makes one point loose
-		return "the last points of the backup are loose: " + strings.Join(s.WhyLoose, "; ")
+		return "the last points of the backup are inconsistent: " + strings.Join(s.WhyLoose, "; ")
 	}
 	return ""
 }

@@ -241,7 +241,7 @@ func TestAChangedKeytabIsRead(t *testing.T) {
 		keys    *keytab.Keytab // of the client that is accepted
 		warning string         // a part of the new warning; "": there is none
 	}{
-		{"half of a file", whole[:len(whole)/2], old, "damaged"},
+		{"half of a file", whole[:len(whole)/2], old, "corrupt"},
 		{"the same half", whole[:len(whole)/2], old, ""},
 		{"the keys of another service", must(keysOf("http/broker.example.com").Marshal()), old, "no key of kafka/broker.example.com@EXAMPLE.COM"},
 		{"new keys", whole, next, ""},

@@ -98,7 +98,7 @@ func (f *keytabFile) read() error {
 	}
 	keys := keytab.New()
 	if keys.Unmarshal(text) != nil { // the error is not returned, since it has the content of the file in it
-		return errors.New(f.name + " is damaged, or is not a keytab")
+		return errors.New(f.name + " is corrupt, or is not a keytab")
 	}
 	for _, entry := range keys.Entries {
 		if entry.Principal.Realm == f.service.realm && slices.Equal(entry.Principal.Components, f.service.components) {

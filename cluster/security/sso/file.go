@@ -37,7 +37,7 @@ type Login struct {
 func (f File) Read() (l Login, _ error) {
 	text, err := os.ReadFile(string(f) + loginSuffix)
 	if err == nil && json.Unmarshal(text, &l) != nil { // that error could quote a token
-		return Login{}, fmt.Errorf("%s is damaged; remove it, and run 'kraftgo login'", string(f)+loginSuffix)
+		return Login{}, fmt.Errorf("%s is corrupt; remove it, and run 'kraftgo login'", string(f)+loginSuffix)
 	}
 	return l, err
 }

@@ -106,7 +106,7 @@ func New(o Options) (*Provider, error) {
 			config.RootCAs = x509.NewCertPool()
 		}
 		if !config.RootCAs.AppendCertsFromPEM(textfile.Decode(o.Authorities)) {
-			return nil, errors.New("the file with the provider's authority has no certificate in PEM")
+			return nil, errors.New("the file with the provider's CA has no certificate in PEM")
 		}
 	}
 	p.http = &http.Client{

@@ -11,7 +11,7 @@ import (
 // maxBERDepth limits the nesting of values. A PKCS12 file needs about ten levels.
 const maxBERDepth = 32
 
-var errBER = errors.New("it is damaged: its ASN.1 is cut off or malformed")
+var errBER = errors.New("it is corrupt: its ASN.1 is cut off or malformed")
 
 // unmarshalBER is like unmarshal for a value in BER. As Java does, it ignores data after the value.
 func unmarshalBER(ber []byte, value any) error {

@@ -31,7 +31,7 @@ func parseCertificate(der []byte) (*x509.Certificate, error) {
 	}
 	var outline certificateOutline
 	if unmarshal(der, &outline) != nil {
-		return nil, fmt.Errorf("it has a damaged certificate: %w", err)
+		return nil, fmt.Errorf("it has a corrupt certificate: %w", err)
 	}
 	s := &outline.Signed
 	c = &x509.Certificate{Raw: der, RawIssuer: s.Issuer.FullBytes, RawSubject: s.Subject.FullBytes, NotBefore: s.Validity.NotBefore, NotAfter: s.Validity.NotAfter}
@@ -59,7 +59,7 @@ func parseTrustedCertificate(der []byte) (c *x509.Certificate, isRejected bool, 
 		_, err = asn1.Unmarshal(rest, &purposes)
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("it has a damaged certificate: %w", err)
+		return nil, false, fmt.Errorf("it has a corrupt certificate: %w", err)
 	}
 	c, err = parseCertificate(certificate.FullBytes)
 	isForOthers := len(purposes.Trusted) > 0 && !slices.ContainsFunc(purposes.Trusted, func(id asn1.ObjectIdentifier) bool { return slices.Contains(tlsPurposes, id.String()) })

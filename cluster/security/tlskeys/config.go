@@ -134,7 +134,7 @@ func (b *configBuilder) serverConfig() (*tls.Config, error) {
 		return nil, fmt.Errorf("ssl.client.auth=%s: want none, requested or required", auth)
 	}
 	if c.ClientAuth != tls.NoClientCert && c.ClientCAs == nil {
-		return nil, fmt.Errorf("ssl.client.auth=%s needs ssl.truststore.location: otherwise a certificate of any public authority would do", auth)
+		return nil, fmt.Errorf("ssl.client.auth=%s needs ssl.truststore.location: otherwise a certificate of any public CA would do", auth)
 	}
 	// Otherwise a connection would begin with small TLS records, which take more writes.
 	c.DynamicRecordSizingDisabled = true
@@ -265,7 +265,7 @@ func (b *configBuilder) trustStore() ([]*x509.Certificate, error) {
 	}
 	b.notes = append(b.notes, unusable...)
 	if len(out) == 0 {
-		return nil, fmt.Errorf("%s has no trusted certificate; import the authority's with 'keytool -importcert'", source)
+		return nil, fmt.Errorf("%s has no trusted certificate; import the CA's with 'keytool -importcert'", source)
 	}
 	for _, c := range out {
 		if fault := validityFault(c, b.now); fault != "" {

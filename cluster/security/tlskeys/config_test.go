@@ -353,7 +353,7 @@ func TestErrorsNameTheSettingAndTheNextStep(t *testing.T) {
 		{"ssl.keystore.location=" + dir, dir + " is a directory, so it must have the files tls.key and tls.crt"},
 		{"ssl.keystore.location=" + ca, ca + " has no private key"},
 		{"ssl.keystore.location=" + mixed, mixed + ": its private key does not belong to its certificate (CN=other)"},
-		{"ssl.keystore.location=" + half, half + ": 1 of its 2 PEM blocks are damaged"},
+		{"ssl.keystore.location=" + half, half + ": 1 of its 2 PEM blocks are corrupt"},
 		{"ssl.keystore.location=" + file("old.pem", expiredPEM(t)), "old.pem has expired on "},
 		{"ssl.keystore.location=" + file("text", []byte("hello")), "text: it is no PEM, PKCS12 or JKS store"},
 		{"ssl.keystore.location=" + file("large", make([]byte, maxStoreBytes+1)), "too many for a store of keys"},

@@ -14,7 +14,7 @@ func unmarshal(der []byte, value any) error {
 		err = errors.New("there is data after its end")
 	}
 	if err != nil {
-		return fmt.Errorf("it is damaged: %w", err)
+		return fmt.Errorf("it is corrupt: %w", err)
 	}
 	return nil
 }

@@ -112,7 +112,7 @@ type password struct {
 // error if the number is less than 1, or if all calls together would exceed maxIterations.
 func (p *password) countIterations(iterations int) error {
 	if iterations < 1 {
-		return fmt.Errorf("it is damaged: the number of iterations for its password is %d", iterations)
+		return fmt.Errorf("it is corrupt: the number of iterations for its password is %d", iterations)
 	}
 	if iterations > maxIterations-p.iterations {
 		return fmt.Errorf("its password is hashed more than %d times", maxIterations)
@@ -143,7 +143,7 @@ func (p *password) decrypt(algorithm pkix.AlgorithmIdentifier, data []byte) ([]b
 	}
 	size := block.BlockSize()
 	if len(iv) != size || len(data) == 0 || len(data)%size != 0 {
-		return nil, errors.New("its encrypted data is damaged")
+		return nil, errors.New("its encrypted data is corrupt")
 	}
 	out := make([]byte, len(data))
 	cipher.NewCBCDecrypter(block, iv).CryptBlocks(out, data)

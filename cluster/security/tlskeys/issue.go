@@ -77,7 +77,7 @@ func ReadAuthority(certificate, key []byte) (*Authority, error) {
 		return nil, err
 	}
 	if !pair.Leaf.IsCA {
-		return nil, errors.New("its certificate is not that of an authority")
+		return nil, errors.New("its certificate is not that of a CA")
 	}
 	// No client would accept what a corrupt authority issues. Only our own are known to have signed themselves.
 	leaf := pair.Leaf

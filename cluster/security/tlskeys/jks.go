@@ -22,7 +22,7 @@ const (
 // oidJKSEncryption is Java's own scheme for keys in JKS files.
 var oidJKSEncryption = asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 42, 2, 17, 1, 1}
 
-var errJKSDamaged = errors.New("it is damaged")
+var errJKSDamaged = errors.New("it is corrupt")
 
 // readJKS reads a JKS store. As in Java, the checksum is not verified if storePassword is "". The
 // format is:

@@ -200,7 +200,7 @@ func TestWatchChecksEveryFewSeconds(t *testing.T) {
 // A clock that was a year ahead when the authority was made is corrected later.
 func TestAnAuthorityIsValidBeforeItWasMade(t *testing.T) {
 	if fault := validityFault(newAuthority(t).certificate.Leaf, time.Now().AddDate(-1, 0, 0)); fault != "" {
-		t.Errorf("the authority's certificate %s, want it valid", fault)
+		t.Errorf("the CA's certificate %s, want it valid", fault)
 	}
 }
 

@@ -25,7 +25,7 @@ const maxStoreBytes = 4 << 20
 var errKeyPassword = errors.New("wrong password for the private key")
 
 // errKeyKind is returned for a private key that package tls cannot use.
-var errKeyKind = errors.New("its private key is damaged, or of a kind that is not supported; TLS needs an RSA, ECDSA (P-256, P-384, P-521) or Ed25519 key")
+var errKeyKind = errors.New("its private key is corrupt, or of a kind that is not supported; TLS needs an RSA, ECDSA (P-256, P-384, P-521) or Ed25519 key")
 
 // store is the content of a key store or trust store, from a file or a setting.
 type store struct {
@@ -142,7 +142,7 @@ func readPEM(data []byte, keyPassword string) (*store, error) {
 		}
 	}
 	if begun := bytes.Count(data, []byte(pemBegin)); begun != blocks {
-		return nil, fmt.Errorf("%d of its %d PEM blocks are damaged or unfinished", begun-blocks, begun)
+		return nil, fmt.Errorf("%d of its %d PEM blocks are corrupt or unfinished", begun-blocks, begun)
 	}
 	for i := range out.keys {
 		out.keys[i].certificates = out.trusted
@@ -163,7 +163,7 @@ func convertKey(block *pem.Block) ([]byte, error) {
 		key, err = x509.ParseECPrivateKey(block.Bytes)
 	}
 	if err != nil {
-		return nil, errors.New("its private key is damaged")
+		return nil, errors.New("its private key is corrupt")
 	}
 	return x509.MarshalPKCS8PrivateKey(key)
 }

@@ -62,12 +62,12 @@ func describeDamage(p wire.TopicPartition, damages []disk.Damage) string {
 			texts = append(texts, describeMissing(p, d))
 			continue
 		}
-		text := fmt.Sprintf("records from offset %d to %d are damaged on this broker, and are being repaired: %v", d.From, d.To-1, d.Err)
+		text := fmt.Sprintf("records from offset %d to %d are corrupt on this broker, and are being repaired: %v", d.From, d.To-1, d.Err)
 		if d.RepairError != nil && (p.Topic == control.OffsetsTopic || p.Topic == control.TransactionTopic) {
-			text = fmt.Sprintf("records from offset %d to %d are damaged on this broker (%v), and cannot be repaired yet (%v). If a replica that is down has them, start it. If none has, the coordinator goes on without them, but refuses the offsets and transactional ids whose last records were there. 'kraftgo group reset' gives such a group new offsets. To go on with the older state of all, stop the node and run 'kraftgo storage repair'",
+			text = fmt.Sprintf("records from offset %d to %d are corrupt on this broker (%v), and cannot be repaired yet (%v). If a replica that is down has them, start it. If none has, the coordinator goes on without them, but refuses the offsets and transactional ids whose last records were there. 'kraftgo group reset' gives such a group new offsets. To go on with the older state of all, stop the node and run 'kraftgo storage repair'",
 				d.From, d.To-1, d.Err, d.RepairError)
 		} else if d.RepairError != nil {
-			text = fmt.Sprintf("records from offset %d to %d are damaged on this broker (%v), and cannot be repaired yet (%v). If no other replica with these records comes back, there are two ways to go on. To let one group skip the records, run 'kraftgo group reset GROUP --topic %s --partition %d --to offset:%d --yes'. To let all consumers skip them, stop the node and run 'kraftgo storage repair'",
+			text = fmt.Sprintf("records from offset %d to %d are corrupt on this broker (%v), and cannot be repaired yet (%v). If no other replica with these records comes back, there are two ways to go on. To let one group skip the records, run 'kraftgo group reset GROUP --topic %s --partition %d --to offset:%d --yes'. To let all consumers skip them, stop the node and run 'kraftgo storage repair'",
 				d.From, d.To-1, d.Err, d.RepairError, escape.Word(p.Topic), p.Partition, d.To)
 		}
 		texts = append(texts, text)

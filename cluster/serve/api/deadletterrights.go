@@ -24,7 +24,7 @@ func (b *Broker) guardDeadLetters(r *listen.Request, image *metadata.Image, reso
 		}
 	}
 	if topic := control.NewDeadLetterTopic(image, resource, records); topic != "" && !b.may(r, auth.Write, auth.Topic, topic) {
-		text := fmt.Sprintf("Naming %.249q as a dead letter topic needs the right to write to it, which %s lacks.", topic, author.Principal)
+		text := fmt.Sprintf("Naming %.249q as a dead letter topic needs the permission to write to it, which %s lacks.", topic, author.Principal)
 		return nil, &control.Refusal{Code: wire.ErrTopicAuthorizationFailed, Message: text}
 	}
 	return append(records, control.NoteLetterAuthor(image, resource, records, author)...), nil

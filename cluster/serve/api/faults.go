@@ -156,13 +156,13 @@ func (f *Faults) PartitionFault(p *replica.Partition) string {
 		return text
 	}
 	if leader, _ := p.Leader(); leader == wire.NoBroker && p.Log().Suspect() != "" {
-		outcome := "removes its records after the damage. To keep these records, stop the node before the election and run 'kraftgo storage repair'"
+		outcome := "removes its records after the corruption. To keep these records, stop the node before the election and run 'kraftgo storage repair'"
 		if _, lacksTier := p.Log().Tiers().Lost(); lacksTier && p.Log().Intact() == p.Log().End() {
 			outcome = "it takes its older records from the bucket"
 		} else if p.Log().Intact() == p.Log().End() {
 			outcome = "keeps the records that it has"
 		}
-		return fmt.Sprintf("no leader, and the replica here is damaged: %s. If no other replica comes back, 'kraftgo topic elect %s' makes this one the leader, and %s",
+		return fmt.Sprintf("no leader, and the replica here is corrupt: %s. If no other replica comes back, 'kraftgo topic elect %s' makes this one the leader, and %s",
 			p.Log().Suspect(), escape.Argument(fmt.Sprintf("%s:%d", p.Name.Topic, p.Name.Partition), "--unclean"), outcome)
 	}
 	if p.Tiering().IsShortOfRoom.Load() && p.CheckLeads(wire.NoLeaderEpoch) == wire.ErrNone {
@@ -172,7 +172,7 @@ func (f *Faults) PartitionFault(p *replica.Partition) string {
 		return "the new leader may lack records that the bucket has, and serves when it has taken them: " + w.State() + ". See 'A leader that lacks records' in 'kraftgo manual tiering'"
 	}
 	if p.KeepsCommitted() {
-		return "the leader lacks acknowledged records that this replica has, and has taken other records since; its node may have returned from an older copy of its disk. " +
+		return "the leader lacks acknowledged records that this replica has, and has taken other records since; its node may have returned from a stale snapshot of its disk. " +
 			"This replica keeps its records, and does not follow. Choose one of the two logs: see 'A node returns from a stale snapshot' in 'kraftgo manual repair'"
 	}
 	if s, leads := p.LeaderStatus(); leads && s.InSync < s.MinInSync {

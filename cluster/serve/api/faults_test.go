@@ -43,7 +43,7 @@ func TestAFullDiskIsLoggedOnceAMinute(t *testing.T) {
 	f.Record("read", partition(1), errors.New("checksum mismatch"))
 	f.Record("read", partition(2), errors.New("checksum mismatch"))
 	if n := strings.Count(out.String(), "\n"); n != 2 {
-		t.Errorf("%d lines about two damaged partitions, want 2:\n%s", n, out.String())
+		t.Errorf("%d lines about two corrupt partitions, want 2:\n%s", n, out.String())
 	}
 }
 

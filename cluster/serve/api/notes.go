@@ -26,7 +26,7 @@ func (b *Broker) ReportNotes() []annotation.Report {
 // cluster too, like the other changes of mirrors and of the backup.
 func (b *Broker) repairNote(r *listen.Request, m *metadata.Image, op control.Alteration) ([]metadata.Record, *control.Refusal) {
 	if !b.mayCluster(r, auth.Alter) {
-		return nil, &control.Refusal{Code: wire.ErrClusterAuthorizationFailed, Message: "The repair of a note needs the right to alter the cluster."}
+		return nil, &control.Refusal{Code: wire.ErrClusterAuthorizationFailed, Message: "The repair of a note needs the permission to alter the cluster."}
 	}
 	records, refusal := control.RepairNote(m, b.Notes, op.Name, *op.Value)
 	if refusal == nil {

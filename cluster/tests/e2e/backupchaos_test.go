@@ -377,7 +377,7 @@ func (b *backupChaos) report(keptPoints int) {
 		len(b.points), exact, keptPoints, len(b.input.ackedBefore(time.Now())), b.output.countBefore(time.Now()), b.faultCounts)
 }
 
-var offeredPoint = regexp.MustCompile(`--point (\d+) chooses the exact`)
+var offeredPoint = regexp.MustCompile(`--point (\d+) chooses the consistent`)
 
 // chooseNewest returns the newest exact point, and the arguments that restore it. If the newest
 // point is loose, a restore must refuse it and offer the exact one.
@@ -396,9 +396,9 @@ func (b *backupChaos) chooseNewest(points []backupstatus.Point) (newest backupst
 			"--client", port.Reserve(t), "--admin", port.Reserve(t), "--internal", port.Reserve(t), "--gossip", port.Reserve(t))
 		offer := offeredPoint.FindStringSubmatch(fmt.Sprint(err))
 		if offer == nil || offer[1] != strconv.FormatInt(newest.Number, 10) {
-			t.Fatalf("the restore of a loose point gives the error %v, want one that offers point %d", err, newest.Number)
+			t.Fatalf("the restore of an inconsistent point gives the error %v, want one that offers point %d", err, newest.Number)
 		}
-		t.Logf("the newest point is loose, and the restore offers point %d", newest.Number)
+		t.Logf("the newest point is inconsistent, and the restore offers point %d", newest.Number)
 		args = []string{"--point", offer[1]}
 	}
 	stdout, err := b.readBackup(append([]string{"bucket", "verify", b.address(), "--format", "json"}, args...)...)

@@ -48,7 +48,7 @@ func (c *chaosWorkload) prepareNode(a *testbed, p *process, mount string) {
 	}}
 }
 
-var damageLine = regexp.MustCompile(`msg="damaged records .* topic=([\w.-]+) partition=(\d+)`)
+var damageLine = regexp.MustCompile(`msg="corrupt records .* topic=([\w.-]+) partition=(\d+)`)
 
 // lineWriter calls onLine with each line that is written to it.
 type lineWriter struct {

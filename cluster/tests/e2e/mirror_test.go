@@ -282,7 +282,7 @@ func (m *migration) create() {
 		m.t.Fatalf("kraftgo mirror create: %v: %s", err, stderr)
 	}
 	plan := parseJSON[operate.MirrorPlan](m.t, string(stdout))
-	m.logf("the mirror copies %d topics, %d groups, %d ACLs and %d quotas, and needs %d MB; not carried: %v", len(plan.Topics), len(plan.Groups), plan.ACLs, plan.Quotas, plan.Bytes/1e6, plan.NotCarried)
+	m.logf("the mirror copies %d topics, %d groups, %d ACLs and %d quotas, and needs %d MB; not copied: %v", len(plan.Topics), len(plan.Groups), plan.ACLs, plan.Quotas, plan.Bytes/1e6, plan.NotCarried)
 	if len(plan.MissingRights) > 0 || !hasLeastRights() && !slices.Contains(plan.MissingUsers, "alice") {
 		m.t.Errorf("the missing rights are %q and the missing users %q; want no rights, and alice", plan.MissingRights, plan.MissingUsers)
 	}

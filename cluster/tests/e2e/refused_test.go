@@ -81,7 +81,7 @@ func (s *securedNode) refusals(t *testing.T) []refusal {
 		},
 		{
 			with("untrusted-node", "SSL", "", func(c *clientConfig) { c.authority = foreignAuthority }),
-			`listener=SSL .*the client refuses the certificate of this listener .*it must trust the authority`,
+			`listener=SSL .*the client refuses the certificate of this listener .*it must trust the CA`,
 			"signed by unknown authority", "SslAuthenticationException.*PKIX path", "certificate verify failed",
 		},
 		{

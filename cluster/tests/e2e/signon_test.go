@@ -271,7 +271,7 @@ func (w *signOnWorld) checkConsoleSession() {
 	b.want(http.StatusNotFound, "no such page")
 
 	w.write("claims.json", `{"groups": []}`)
-	eventually(w.T, "the user has lost the rights of its group", func() error {
+	eventually(w.T, "the user has lost the permissions of its group", func() error {
 		if b.open(base + "/topics/orders/records"); !strings.Contains(b.page, "kraftgo acl grant alice read topic orders") {
 			return errors.New(b.page)
 		}
@@ -321,7 +321,7 @@ func (w *signOnWorld) checkCommands() {
 		w.Errorf("a member of the group gets the topics %q, want orders", list)
 	}
 	w.write("claims.json", `{"groups": []}`)
-	eventually(w.T, "the user has lost the rights of its group", func() error {
+	eventually(w.T, "the user has lost the permissions of its group", func() error {
 		if list := w.command(true, "topic", "list", "--profile", "prod"); strings.Contains(list, "orders") {
 			return errors.New(list)
 		}

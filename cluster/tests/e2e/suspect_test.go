@@ -133,7 +133,7 @@ func TestSuspectLogsAreFetchedAnew(t *testing.T) {
 		// For an intact log, the node logs suspect="" with an empty reason. This does not count.
 		logged := strings.ReplaceAll(nodes[damagedNode].stderr.String(), `suspect=""`, "")
 		if !strings.Contains(logged, "suspect=\"") && !(restorable && strings.Contains(logged, "restored from the write-ahead log")) {
-			t.Errorf("%s, partition %d of broker %d: recovery did not find the damage: %s", damage.name, p, nodes[damagedNode].brokerID, nodes[damagedNode].stderr)
+			t.Errorf("%s, partition %d of broker %d: recovery did not find the corruption: %s", damage.name, p, nodes[damagedNode].brokerID, nodes[damagedNode].stderr)
 		}
 		longest = max(longest, took)
 		doneCases[damage.name]++

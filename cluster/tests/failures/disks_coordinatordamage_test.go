@@ -209,7 +209,7 @@ func TestASoundReplicaLeadsUntilDamageIsRepaired(t *testing.T) {
 	damaged := c.electFollower(inVictimsOffset, false)
 	c.wantOffsets("6 1234567 7")
 	if c.leader() == damaged.Dir().Broker {
-		t.Fatal("the damaged replica still leads")
+		t.Fatal("the corrupt replica still leads")
 	}
 	c.holdRepairs.Store(false)
 	wait.Until(t, "the log is repaired, and its replica leads", func() bool {
@@ -226,7 +226,7 @@ func TestACoordinatorGoesOnUntilASoundCopyAppears(t *testing.T) {
 	former, at := c.nodes[c.leader()-1], 0
 	c.electFollower(func(log []byte) int { at = inVictimsOffset(log); return at }, true)
 	c.wantOffsets("6 refused 7")
-	c.awaitHealth("records from offset 2 to 2 are damaged")
+	c.awaitHealth("records from offset 2 to 2 are corrupt")
 	c.flip(former, control.OffsetsTopic, func([]byte) int { return at })
 	wait.Until(t, "victim has its offset again", func() bool {
 		offsets, _ := kadm.NewClient(c.client).FetchOffsets(c.ctx, "victim")

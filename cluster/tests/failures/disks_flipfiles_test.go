@@ -150,7 +150,7 @@ func (n *flipNode) judge(kind fileKind, name string, want map[string]string) (ou
 	}
 	defer func() { nodetest.StopNode(n.t, n.node) }()
 	wrong := "" // a wrong answer counts also if a later one is right
-	nodetest.AwaitNoProblem(n.t, "the node has all answers, or reports the damage", func() string {
+	nodetest.AwaitNoProblem(n.t, "the node has all answers, or reports the corruption", func() string {
 		n.restartIfAsked(settings)
 		ctx, cancel := context.WithTimeout(n.t.Context(), 3*time.Second)
 		defer cancel()

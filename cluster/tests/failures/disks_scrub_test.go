@@ -113,12 +113,12 @@ func TestFlippedBitsAreRepairedUnderLoad(t *testing.T) {
 		for p := range partitions { // a bit in one replica of each partition
 			where = append(where, flipRandomBit(t, nodes[random.IntN(len(nodes))], p, random))
 		}
-		await("damage is found and repaired: "+strings.Join(where, "; "), func() bool {
+		await("corruption is found and repaired: "+strings.Join(where, "; "), func() bool {
 			return sum("kraftgo_log_damage_repaired_total") >= flippedSoFar+partitions && sum("kraftgo_log_damaged_ranges") == 0
 		})
 		slowest = max(slowest, time.Since(begun))
 	}
-	t.Logf("%d bits flipped, %d damaged ranges found; the slowest repair took %s", flippedSoFar, sum("kraftgo_log_damage_found_total"), slowest)
+	t.Logf("%d bits flipped, %d corrupt ranges found; the slowest repair took %s", flippedSoFar, sum("kraftgo_log_damage_found_total"), slowest)
 	if err := w.Stop(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +167,7 @@ func TestDamageWithoutAnotherReplicaIsReported(t *testing.T) {
 	flipRandomBit(t, n, 0, rand.New(rand.NewPCG(1, 1)))
 	ctx := nodetest.Context(t)
 	for deadline := wait.NewDeadline(t); nodetest.Metric(t, n, "kraftgo_log_damaged_ranges") != 1; <-time.After(20 * time.Millisecond) {
-		deadline.Check("%d damaged ranges were found, want 1", nodetest.Metric(t, n, "kraftgo_log_damaged_ranges"))
+		deadline.Check("%d corrupt ranges were found, want 1", nodetest.Metric(t, n, "kraftgo_log_damaged_ranges"))
 	}
 	// The damage is "being repaired" until the node has looked for another replica.
 	broker, fault := nodetest.Client(t, n).Broker(int(n.Broker())), "being repaired"
@@ -181,8 +181,8 @@ func TestDamageWithoutAnotherReplicaIsReported(t *testing.T) {
 			topic.Partitions[0].UnknownTags.Each(func(_ uint32, value []byte) { fault += string(value) })
 		}
 	}
-	if !strings.Contains(fault, "are damaged on this broker") || !strings.Contains(fault, "--topic t --partition 0 --to offset:") {
-		t.Errorf("DescribeLogDirs returns fault %q, want the damaged range and the next step", fault)
+	if !strings.Contains(fault, "are corrupt on this broker") || !strings.Contains(fault, "--topic t --partition 0 --to offset:") {
+		t.Errorf("DescribeLogDirs returns fault %q, want the corrupt range and the next step", fault)
 	}
 	if r, err := http.Get("http://" + n.Admin() + "/readyz?scope=node"); err != nil || r.StatusCode != http.StatusOK {
 		t.Errorf("/readyz returned %+v, %v; want that the node serves", r, err)
@@ -214,7 +214,7 @@ func TestALeaderRepairsDamageThatAFollowerFinds(t *testing.T) {
 	follower.Start()
 	nodetest.AwaitNoProblem(t, "the leader repairs its log", func() string {
 		if got := nodetest.Metric(t, nodes[leader], "kraftgo_log_damage_repaired_total"); got != 1 {
-			return fmt.Sprintf("%d damaged ranges were repaired, want 1", got)
+			return fmt.Sprintf("%d corrupt ranges were repaired, want 1", got)
 		}
 		return ""
 	})

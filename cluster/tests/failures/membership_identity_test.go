@@ -82,7 +82,7 @@ func TestWrongDirectoriesAreRefused(t *testing.T) {
 			nodetest.EditMetaJSON(t, dir, func(m map[string]any) { m["format"] = 9 })
 			return dir
 		}, false, nil, "newer kraftgo"},
-		"half-founded": {func(t *testing.T) string {
+		"half-created": {func(t *testing.T) string {
 			dir := founded(t)
 			nodetest.EditMetaJSON(t, dir, func(m map[string]any) { m["founded"] = false })
 			return dir
@@ -106,13 +106,13 @@ func TestWrongDirectoriesAreRefused(t *testing.T) {
 			}
 			return dir
 		}, false, nil, "no meta.json"},
-		"meta.json damaged": {func(t *testing.T) string {
+		"meta.json corrupt": {func(t *testing.T) string {
 			dir := founded(t)
 			if err := os.WriteFile(filepath.Join(dir, "meta.json"), []byte("{"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			return dir
-		}, false, nil, "is damaged"},
+		}, false, nil, "is corrupt"},
 		"another broker id": {founded, false, map[string]string{"broker.id": "7"}, "a directory keeps its broker id"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -264,7 +264,7 @@ func TestWrongRecoveriesAreRefused(t *testing.T) {
 	}{
 		{func(d string) { nodetest.EditMetaJSON(t, d, func(m map[string]any) { m["broker"] = float64(-1) }) }, []string{"was never taken into cluster"}},
 		{func(d string) { nodetest.EditMetaJSON(t, d, func(m map[string]any) { m["format"] = 9 }) }, []string{"newer kraftgo"}},
-		{func(d string) { nodetest.EditMetaJSON(t, d, func(m map[string]any) { m["directory"] = "x" }) }, []string{"is damaged"}},
+		{func(d string) { nodetest.EditMetaJSON(t, d, func(m map[string]any) { m["directory"] = "x" }) }, []string{"is corrupt"}},
 		{func(d string) {
 			nodetest.EditMetaJSON(t, d, func(m map[string]any) { m["cluster"] = "AAAAAAAAAAAAAAAAAAAAAA" })
 		}, []string{"no metadata of cluster AAAAAAAAAAAAAAAAAAAAAA"}},

@@ -78,7 +78,7 @@ func TestWrongNodesAreRefused(t *testing.T) {
 		nodetest.EditMetaJSON(t, olderCopy, func(m map[string]any) { m["generation"] = float64(0) })
 		b.Restart()
 		b.Stop()
-		nodetest.WantStartError(t, cluster.Config{Data: olderCopy, Seeds: []string{a.Gossip()}}, "older copy of the directory", "Remove the copy")
+		nodetest.WantStartError(t, cluster.Config{Data: olderCopy, Seeds: []string{a.Gossip()}}, "stale snapshot of the directory", "Remove the copy")
 	})
 	t.Run("repeated starts of a copy that is older than its original, or as old", func(t *testing.T) {
 		olderCopy := nodetest.CopyDirectory(t, b.Dir())
@@ -126,7 +126,7 @@ func TestWrongNodesAreRefused(t *testing.T) {
 		s["broker.id"] = "1"
 		nodetest.WantStartError(t, cluster.Config{Data: empty(), Join: true, Seeds: []string{a.Gossip()}, Settings: s}, "registered from another directory and is alive", "another broker id")
 	})
-	t.Run("a damaged token", func(t *testing.T) {
+	t.Run("a corrupt token", func(t *testing.T) {
 		for _, s := range []string{"", "kraftgo1.", token.String()[:40], "x" + token.String()} {
 			if _, err := datadir.ParseToken(s); err == nil || !strings.Contains(err.Error(), "token") {
 				t.Errorf("parse the token %q: got error %v, want one that names the token", s, err)

@@ -160,7 +160,7 @@ func replaceMetadata(t *testing.T, dir string) {
 	defer r.Close()
 	store, damage, err := feed.OpenStore(dir, r)
 	if err != nil || damage != nil {
-		t.Fatalf("open the metadata: got error %v and damage %v, want neither", err, damage)
+		t.Fatalf("open the metadata: got error %v and corruption %v, want neither", err, damage)
 	}
 	defer store.Close()
 	image, value := r.Image(), "1234567"

@@ -139,7 +139,7 @@ func TestADamagedReplicaLeadsOnlyByRequest(t *testing.T) {
 	start()
 	p := nodetest.Partitions(t, c, "t")
 	if p[0].Leader != -1 || p[1].Leader != 1 {
-		t.Fatalf("partitions %+v, want no leader for the damaged one, and broker 1 for the other", p)
+		t.Fatalf("partitions %+v, want no leader for the corrupt one, and broker 1 for the other", p)
 	}
 	adm := kadm.NewClient(c)
 	results, err := adm.ElectLeaders(nodetest.Context(t), kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}, 1: {}}})

@@ -36,7 +36,7 @@ func TestDamagedBatchIsReportedAndCopiedAfterItsRepair(t *testing.T) {
 	}{
 		"the offsets of the first batch": {0, move, "start 0: stable 0 end 0", "two different batches for offset 2"},
 		"the offsets of a later batch":   {1, move, "start 0: 0:a=1 stable 1 end 1", "two different batches for offset 3"},
-		"a record":                       {1, func(h batch.Header) { h[len(h)-2]++ }, "start 0: 0:a=1 stable 1 end 1", "damaged records after offset 1"},
+		"a record":                       {1, func(h batch.Header) { h[len(h)-2]++ }, "start 0: 0:a=1 stable 1 end 1", "corrupt records after offset 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			source, proxy, target := newProxiedSites(t)

@@ -37,7 +37,7 @@ func TestCopyHasTheOffsetsOfItsSource(t *testing.T) {
 	target.create("taken", 1)
 	plan := target.mirror(source, operate.MirrorOptions{})
 	if len(plan.Topics) != 5 || plan.Bytes <= 0 || len(plan.NotCarried) != 2 || plan.NotCarried[0].Name != "taken" {
-		t.Errorf("the plan is %+v, want five topics with a size, and that taken and unlisted groups are not carried", plan)
+		t.Errorf("the plan is %+v, want five topics with a size, and that taken and unlisted groups are not copied", plan)
 	}
 	topics := []string{"codecs", "within", "between", "emptied", "txn"}
 	target.awaitEqual(source, topics...)

@@ -127,7 +127,7 @@ func TestCopiedDeadLetterSettingsGiveNoRightToRead(t *testing.T) {
 	}))
 	target.mirror(source, operate.MirrorOptions{ACLs: true})
 	target.awaitText("that User:kraftgo-mirror-"+mirrorName+" may read", target.status)
-	if result := target.cutOver(); !strings.Contains(fmt.Sprint(result.NotCarried), "the right to copy records") { // by now from the stored author alone
+	if result := target.cutOver(); !strings.Contains(fmt.Sprint(result.NotCarried), "the permission to copy records") { // by now from the stored author alone
 		t.Errorf("the cut-over names %+v, want that the letters have content only by the mirror's rights", result.NotCarried)
 	}
 }

@@ -172,7 +172,7 @@ func TestDirectionIsReversedWithoutCopyingAgain(t *testing.T) {
 		}
 		plan := to.mirror(from, operate.MirrorOptions{Reverse: true})
 		if len(plan.Topics) != 1 || len(plan.NotCarried) != 1 || round == 0 && !strings.Contains(plan.NotCarried[0].Reason, "has changed here") {
-			t.Fatalf("round %d: the plan is %+v, want t, and changed as not carried", round, plan)
+			t.Fatalf("round %d: the plan is %+v, want t, and changed as not copied", round, plan)
 		}
 		to.awaitEqual(from, "t")
 		_, err := to.tryWrite("t", writer{}, "x=1")

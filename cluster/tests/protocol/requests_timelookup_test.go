@@ -80,7 +80,7 @@ func TestLookUpByTimeRefusesADamagedBatch(t *testing.T) {
 	if p := a.Topics[0].Partitions[0]; p.ErrorCode != wire.ErrKafkaStorageError {
 		t.Fatalf("got %+v, want KAFKA_STORAGE_ERROR", p)
 	}
-	wait.Until(t, "the damage is found", func() bool { return nodetest.Metric(t, n, "kraftgo_log_damage_found_total") == 1 })
+	wait.Until(t, "the corruption is found", func() bool { return nodetest.Metric(t, n, "kraftgo_log_damage_found_total") == 1 })
 }
 
 // max.message.bytes limits the compressed size of a batch. So a batch is accepted even if its

@@ -28,7 +28,7 @@ func TestTheAdminListenerAcceptsTheNodesNames(t *testing.T) {
 	authority, err := datadir.Authority(dir)
 	roots := x509.NewCertPool()
 	if err != nil || !roots.AppendCertsFromPEM(authority) {
-		t.Fatalf("the directory has no authority (%v)", err)
+		t.Fatalf("the directory has no CA (%v)", err)
 	}
 	for _, c := range []struct {
 		serverName, host string

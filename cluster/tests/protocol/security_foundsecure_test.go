@@ -126,7 +126,7 @@ func TestASecureCluster(t *testing.T) {
 	// of a secure cluster can use. The controller refuses such a node.
 	join.Data, join.Authority = t.TempDir(), nil
 	join.Settings = nodetest.LoopbackSettings()
-	nodetest.WantStartError(t, join, "founded with --secure", "kraftgo cluster token")
+	nodetest.WantStartError(t, join, "created with --secure", "kraftgo cluster token")
 }
 
 // If the founding of a secure cluster was interrupted, a later start without Secure fails.
@@ -140,14 +140,14 @@ func TestAnInterruptedSecureFoundingStaysSecure(t *testing.T) {
 	}
 	nodetest.StopNode(t, n)
 	nodetest.EditMetaJSON(t, dir, func(m map[string]any) { m["founded"] = false })
-	nodetest.WantStartError(t, cluster.Config{Data: dir, Found: true}, "half-founded", "init --secure")
+	nodetest.WantStartError(t, cluster.Config{Data: dir, Found: true}, "half-created", "init --secure")
 	if err := os.Remove(filepath.Join(dir, "meta.json")); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.RemoveAll(filepath.Join(dir, "metadata")); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.WantStartError(t, cluster.Config{Data: dir, Found: true}, "secure cluster whose founding was interrupted")
+	nodetest.WantStartError(t, cluster.Config{Data: dir, Found: true}, "secure cluster whose creation was interrupted")
 }
 
 // The admin listener on a loopback address serves only requests whose Host header names this

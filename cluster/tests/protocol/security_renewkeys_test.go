@@ -67,7 +67,7 @@ func TestRepeatingTheLocationOfKeysRenewsThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		if text, err := send(with, location, keystore); err == nil || !strings.Contains(text, "keeps its former keys") {
-			t.Errorf("with a damaged file: got %v and %q, want a refusal that says so", err, text)
+			t.Errorf("with a corrupt file: got %v and %q, want a refusal that says so", err, text)
 		}
 		if err := os.Rename(other, keystore); err != nil {
 			t.Fatal(err)

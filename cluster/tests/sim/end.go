@@ -117,7 +117,7 @@ func (h *localReplica) checkSound() {
 			return
 		}
 		if err != nil || v.Damage != nil || v.Reindexed {
-			h.facts.world.fail("a sound log seems to be damaged: the check of %s found %+v, damage %+v, error %v", h.facts.name, v, v.Damage, err)
+			h.facts.world.fail("a sound log seems to be corrupt: the check of %s found %+v, corruption %+v, error %v", h.facts.name, v, v.Damage, err)
 			return
 		}
 		at = v.End

@@ -91,12 +91,12 @@ func TestEachKindOfObjectIsMendedOrReported(t *testing.T) {
 					requests = append(requests, "get "+name)
 				}
 				b.store.Deny(requests...)
-				b.awaitHealth("access denied to get "+kind, "the last sound check")
+				b.awaitHealth("access denied to get "+kind, "the last successful check")
 				before := b.status().Checked.Number
 				b.store.Deny()
 				b.awaitWell()
 				if s := b.status(); s.Damage != nil || s.Checked.Number <= before {
-					t.Errorf("the status is %+v, want no damage, and a check after point %d", s, before)
+					t.Errorf("the status is %+v, want no corruption, and a check after point %d", s, before)
 				}
 			})
 		})

@@ -105,7 +105,7 @@ func TestScaleOfRequestsForAPoint(t *testing.T) {
 			b.pause(time.Second)
 			requests := b.store.Count.Load() - before
 			if t.Logf("%d partitions on %d brokers: the %s point %d and its sample take %d requests", partitions, brokers, p.Kind(), p.Number, requests); requests > 5*brokers+10 || !p.IsExact {
-				t.Errorf("want an exact point with at most %d", 5*brokers+10)
+				t.Errorf("want a consistent point with at most %d", 5*brokers+10)
 			}
 		}
 	})

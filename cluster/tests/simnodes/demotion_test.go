@@ -296,7 +296,7 @@ func TestAStuckControllerHandsOverOnlyToASoundMajority(t *testing.T) {
 		defer d.blockController()()
 		d.pause(20 * time.Second)
 		d.wantHealth("controller-stuck")
-		d.wantLogged("handed over the leadership", 0)
+		d.wantLogged("transferred the leadership", 0)
 		d.nodes[2].start(asMember)
 	})
 }

@@ -401,8 +401,8 @@ func (d *dataSimulation) restartDamaged() {
 
 func (d *dataSimulation) restartIfAsked(x *simNode) {
 	if x.restartIfAsked() {
-		d.note("node %d starts again for a damaged replica, or a hung or full disk", x.number)
-		d.faultCounts["restart for damage"]++
+		d.note("node %d starts again for a corrupt replica, or a hung or full disk", x.number)
+		d.faultCounts["restart for corruption"]++
 	}
 }
 

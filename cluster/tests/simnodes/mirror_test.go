@@ -74,7 +74,7 @@ func (d *dataSimulation) startMirror() *simMirror {
 		x := m.newNode(i + 1)
 		x.host, x.disk = fmt.Sprint("10.0.1.", i+1), m.newDisk(m.between(time.Millisecond, 30*time.Millisecond), settings())
 		x.disk.onDamage = func(_ *simProcess, key wire.TopicIDPartition, damage disk.Damage) {
-			m.addFailure("%v is damaged: %v", key, damage.Err)
+			m.addFailure("%v is corrupt: %v", key, damage.Err)
 		}
 		x.wrapConn = func(c net.Conn, address string) net.Conn {
 			if !slices.Contains(d.seedBrokers(), address) {

@@ -186,7 +186,7 @@ func TestOneFailedWriteBetweenDistantPointsDemotesNoNode(t *testing.T) {
 		h.foundWithInterval(150 * time.Second)
 		h.write(1)
 		undo := h.leaderBesidesController().denyBucket(true)
-		h.awaitStatus("a point is loose", func(s backupstatus.Status) bool { return len(s.WhyLoose) > 0 })
+		h.awaitStatus("a point is inconsistent", func(s backupstatus.Status) bool { return len(s.WhyLoose) > 0 })
 		h.pause(31 * time.Second) // until the next probe has written
 		undo()
 		h.pause(2 * time.Minute)

@@ -59,7 +59,7 @@ func (b *simBackup) restore(p *bucket.Point, index int) {
 		x := r.newNode(i + 1)
 		x.host, x.disk = fmt.Sprintf("10.0.%d.%d", 2+index, i+1), r.newDisk(5*time.Millisecond, settings)
 		x.disk.onDamage = func(_ *simProcess, key wire.TopicIDPartition, damage disk.Damage) {
-			r.addFailure("%v is damaged: %v", key, damage.Err)
+			r.addFailure("%v is corrupt: %v", key, damage.Err)
 		}
 		r.nodes = append(r.nodes, x)
 	}
@@ -69,7 +69,7 @@ func (b *simBackup) restore(p *bucket.Point, index int) {
 		b.schemas.check(r, trueTime(p.Name.At()), false)
 	}
 	if takesOver && !r.hasFailed() {
-		r.wait(time.Minute, "the restored cluster takes an exact point", func() bool {
+		r.wait(time.Minute, "the restored cluster takes a consistent point", func() bool {
 			names, _ := b.bucketIn(&source.Ever).ListPoints(context.Background(), 0, 0) // memory does not fail
 			return len(names) > 0 && names[0].Number == p.Name.Number+1 && names[len(names)-1].IsExact
 		})

@@ -93,7 +93,7 @@ func TestTheBucketReplacesNoRecordOfALeader(t *testing.T) {
 		h.replace(second)
 		h.model[at] = own
 		h.check()
-		h.awaitHealth("only for the window of the backup: two:0")
+		h.awaitHealth("only for the backup's retention window: two:0")
 	})
 }
 
@@ -116,6 +116,6 @@ func TestAnEmptyLeaderReportsAParkedChain(t *testing.T) {
 		})
 		h.replace(x)
 		h.awaitInSync()
-		h.awaitHealth("only for the window of the backup: one:0")
+		h.awaitHealth("only for the backup's retention window: one:0")
 	})
 }

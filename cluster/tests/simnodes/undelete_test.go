@@ -195,7 +195,7 @@ func (b *simBackup) bringBack(ctx context.Context, cluster *operate.Client, name
 		}
 		_, err = begin(ctx)
 		text := fmt.Sprint(err)
-		return strings.Contains(text, "no such") || strings.Contains(text, "has no topic") || strings.Contains(text, "is loose")
+		return strings.Contains(text, "no such") || strings.Contains(text, "has no topic") || strings.Contains(text, "is inconsistent")
 	})
 	if !isDone {
 		b.count("not brought back")

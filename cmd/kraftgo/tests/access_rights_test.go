@@ -82,7 +82,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 	source := kraftgotest.Start(t, nil).Client()
 	for name := range rights.Needed {
 		if !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line+" ", name+" ") }) {
-			t.Errorf("no line tests the rights of %q", name)
+			t.Errorf("no line tests the permissions of %q", name)
 		}
 	}
 	for i, line := range lines {

@@ -151,10 +151,10 @@ func TestABrokerWithAnotherDirectoryIsNamed(t *testing.T) {
 	first := commandtest.ReadReady(t, sh.Start(t, b.Node("init", t.TempDir(), "--bucket", b.Dir)...))
 	commandtest.ReadReady(t, sh.Start(t, b.Node("join", t.TempDir(), "--bucket", t.TempDir(), "--seed", first["gossip"])...))
 	sh.Must(t, "", "topic", "create", "orders", "--partitions", "2", "-b", first["client"])
-	status := awaitStatus(t, sh, "a loose point names the broker", []string{"-b", first["client"]}, func(s backupstatus.Status) bool {
+	status := awaitStatus(t, sh, "an inconsistent point names the broker", []string{"-b", first["client"]}, func(s backupstatus.Status) bool {
 		return len(s.WhyLoose) == 1 && strings.Contains(s.WhyLoose[0], "broker 2") && strings.Contains(s.WhyLoose[0], "is not the controller's")
 	})
-	sh.Fails(t, 2, "is loose", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key)
+	sh.Fails(t, 2, "is inconsistent", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key)
 
 	// Who chooses the point by its number is told what it lacks.
 	point := fmt.Sprint(status.Newest.Number)
@@ -178,9 +178,9 @@ func TestADamagedBackupFailsLoudly(t *testing.T) {
 	node.Signal(t, syscall.SIGKILL)
 	packs, _ := filepath.Glob(b.Dir + "/packs/*")
 	if len(packs) != 1 || os.Truncate(packs[0], 50) != nil {
-		t.Fatalf("the bucket has the packs %v, want one to damage", packs)
+		t.Fatalf("the bucket has the packs %v, want one to corruption", packs)
 	}
-	sh.Fails(t, 2, "the object is damaged", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key)
+	sh.Fails(t, 2, "the object is corrupt", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key)
 	startFails(t, sh, "the restore has failed", b.Node("init", t.TempDir(), "--restore", b.Dir)...)
 	b.Key = commandtest.WritePrivate(t, t.TempDir(), "key", "another key of as many characters")
 	sh.Fails(t, 2, "the key is not one of the backup", "bucket", "verify", b.Dir, "--bucket-key-file", b.Key)

@@ -51,7 +51,7 @@ func TestDeadLettersNeedTheRightsOfTheirAuthor(t *testing.T) {
 		sh.Must(t, "secret\n", "produce", q.Topic)
 	}
 
-	q.Want(set(topic+"LETTERS"), 2, "needs the right to write to it", "as follows: ", "kraftgo acl grant u write topic LETTERS")
+	q.Want(set(topic+"LETTERS"), 2, "needs the permission to write to it", "as follows: ", "kraftgo acl grant u write topic LETTERS")
 	q.Must("config set group GROUP " + topic + "LETTERS")
 	q.Must(set(copies + "true"))
 	wantLetter("the user has turned copies on", false)

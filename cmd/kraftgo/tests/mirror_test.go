@@ -118,7 +118,7 @@ func TestACutOverPromisesNoExactPlaceToAShareGroupThatMayRepeatRecords(t *testin
 	sh.Must(t, "", "group", "reset", "workers", "--share", "--topic", "orders", "--to", "offset:1", "--yes", "-b", source.Client())
 	sh.Must(t, "", "mirror", "create", "old", "--from", source.Client())
 	commandtest.WantTexts(t, sh.Must(t, "", "mirror", "cutover", "old", "--quiet", "100ms", "--wait"),
-		"group billing goes on where it has stopped", "group workers goes on here; read", "not carried: group workers: it gets the offsets 1 to 2")
+		"group billing goes on where it has stopped", "group workers goes on here; read", "not copied: group workers: it gets the offsets 1 to 2")
 }
 
 func TestAListOfTopicsWithCommasIsRefused(t *testing.T) {
@@ -221,7 +221,7 @@ func TestAMirrorOfASecureCluster(t *testing.T) {
 	atSource("", "user add mirror --generate --out "+login)
 	atSource("", "acl grant mirror describe topic *")
 	create := []string{"mirror", "create", "old", "--from", source.Client(), "--from-config", login}
-	if stdout, stderr, code := sh.Run("", append(create, "--dry-run")...); code != 2 || !strings.Contains(stdout, "missing right at the source") {
+	if stdout, stderr, code := sh.Run("", append(create, "--dry-run")...); code != 2 || !strings.Contains(stdout, "missing permission at the source") {
 		t.Errorf("a dry run without the right to read: exit %d, %s%s; want 2 and the right", code, stdout, stderr)
 	}
 	atSource("", "acl grant mirror read,describe-configs topic *")

@@ -109,7 +109,7 @@ subjects: [{name: orders-value, schema: '`+commandtest.OrderV1+`'}, {name: hidde
 	sh.Ends(t, 0, `{"id":1}`, "produce orders --encode"+login)
 	sh.Ends(t, 0, "", "consume orders --until end --decode"+login, `{"id":1}`)
 	sh.Ends(t, 2, "text", "produce orders"+login, "does not begin with the id of a schema", "That is line 1 of the input")
-	sh.Ends(t, 2, "", "schema show hidden-value"+login, `needs the right READ on the topic "hidden"`)
+	sh.Ends(t, 2, "", "schema show hidden-value"+login, `needs the permission READ on the topic "hidden"`)
 	sh.Ends(t, 2, `subjects: [{name: hidden-value, schema: '"int"'}]`, "apply -"+login, "standard input:1: look up the schema in subject hidden-value")
 }
 

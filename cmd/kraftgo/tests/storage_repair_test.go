@@ -102,7 +102,7 @@ func TestStorageRepair(t *testing.T) {
 	logs := node.Dir() + "/logs"
 	compactLog(t, logs, "table")
 	if out, errs, code := sh.Run("", "storage", "repair", node.Dir(), "--yes"); code != 0 || out != "" || !strings.Contains(errs, "nothing to repair") {
-		t.Fatalf("before the damage: exit %d, %s%s; want nothing to repair", code, out, errs)
+		t.Fatalf("before the corruption: exit %d, %s%s; want nothing to repair", code, out, errs)
 	}
 
 	// In each log, a batch of the first, of a middle and of the last segment is damaged.
@@ -157,7 +157,7 @@ func TestStorageRepair(t *testing.T) {
 		}
 	}
 	if out := sh.Must(t, "", "storage", "check", node.Dir()); strings.Contains(out, "DAMAGE") {
-		t.Errorf("after the repair, the check found\n%s\nwant no damage", out)
+		t.Errorf("after the repair, the check found\n%s\nwant no corruption", out)
 	}
 
 	if err := node.Resume(); err != nil {

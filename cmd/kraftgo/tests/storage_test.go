@@ -126,8 +126,8 @@ func TestAdviceOfStorageCheckRestoresTheRecords(t *testing.T) {
 	sh.Fails(t, 1, "in use by a running node, which changes the files all the time: stop the node first", "storage", "check", b.Dir())
 	sh.Fails(t, 1, "in use by a running node", "storage", "dump", b.Dir()+"/logs/orders-0")
 	b.Stop()
-	if out, errs, code := sh.Run("", "storage", "check", b.Dir()); code != 0 || out != "" || !strings.Contains(errs, "no damage") {
-		t.Fatalf("before the damage: exit %d, %s%s; want no damage", code, out, errs)
+	if out, errs, code := sh.Run("", "storage", "check", b.Dir()); code != 0 || out != "" || !strings.Contains(errs, "no corruption") {
+		t.Fatalf("before the corruption: exit %d, %s%s; want no corruption", code, out, errs)
 	}
 	segment := b.Dir() + "/logs/orders-0/00000000000000000000.log"
 	changeByte(t, segment, 300)
@@ -135,10 +135,10 @@ func TestAdviceOfStorageCheckRestoresTheRecords(t *testing.T) {
 	sh.Setenv("KRAFTGO_DATA_DIR", b.Dir())
 	out, errs, code := sh.Run("", "storage", "check")
 	if code != 1 || !regexp.MustCompile(`(?m)^DAMAGE  \S+/logs/orders-0/00000000000000000000.log, bytes 0 to \d+: the checksum is wrong.*\n        lost here: the records at offsets 0 to \d+\n$`).MatchString(out) {
-		t.Fatalf("exit %d; want the damaged batch and its offsets, got\n%s%s", code, out, errs)
+		t.Fatalf("exit %d; want the corrupt batch and its offsets, got\n%s%s", code, out, errs)
 	}
 	partition := filepath.Dir(segment)
-	if !strings.Contains(errs, "remove these directories and start the node") || !strings.Contains(errs, "\n    "+partition+"\n") || !strings.Contains(errs, "kraftgo: 1 partition is damaged; ") {
+	if !strings.Contains(errs, "remove these directories and start the node") || !strings.Contains(errs, "\n    "+partition+"\n") || !strings.Contains(errs, "kraftgo: 1 partition is corrupt; ") {
 		t.Fatalf("want the advice to remove %s, got\n%s", partition, errs)
 	}
 	lines := parseLines(t, firstResult(sh.Run("", "storage", "check", "--format", "json")))

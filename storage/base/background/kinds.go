@@ -19,7 +19,7 @@ var (
 	Reserve     = Kind{"reserve", "the allocation of the disk's reserve", checkDisk}
 	Checkpoints = Kind{"checkpoints", "the writing of checkpoints", checkDisk}
 	Compaction  = Kind{"compaction", "compaction", checkDisk}
-	Scrubbing   = Kind{"scrubbing", "the search for damaged records", checkDisk}
+	Scrubbing   = Kind{"scrubbing", "the search for corrupt records", checkDisk}
 	Opening     = Kind{"opening", "the opening of replicas", checkDisk}
 	DiskMoves   = Kind{"disk-moves", "the moving of replicas between log directories", checkDisk}
 

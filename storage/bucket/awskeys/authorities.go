@@ -22,7 +22,7 @@ func (s *Source) Trust(c *tls.Config) error {
 	}
 	text, err := readSmallFile(name)
 	if err != nil {
-		return fmt.Errorf("the bundle of authorities cannot be read: %w", err)
+		return fmt.Errorf("the CA bundle cannot be read: %w", err)
 	}
 	pool := c.RootCAs
 	if pool == nil {
@@ -32,7 +32,7 @@ func (s *Source) Trust(c *tls.Config) error {
 		pool = x509.NewCertPool()
 	}
 	if !pool.AppendCertsFromPEM(text) {
-		return fmt.Errorf("the bundle of authorities %s has no certificate in the form PEM", name)
+		return fmt.Errorf("the CA bundle %s has no certificate in the form PEM", name)
 	}
 	c.RootCAs = pool
 	return nil

@@ -87,7 +87,7 @@ func (s *s3) RoundTrip(request *http.Request) (*http.Response, error) {
 	if bundleErr != nil {
 		err = fmt.Errorf("%w, and %v", err, bundleErr) // not wrapped: a missing file must not pass for a missing object
 	}
-	return nil, fmt.Errorf("%w. Start kraftgo with the file of the server's authority in AWS_CA_BUNDLE", err)
+	return nil, fmt.Errorf("%w. Start kraftgo with the file of the server's CA in AWS_CA_BUNDLE", err)
 }
 
 // keyProvider gives the library the keys of a source.
@@ -147,7 +147,7 @@ func (s *s3) explain(err error, right, name string) error {
 		return fmt.Errorf("the server denies %s for %s/%s%s, and %w: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add instance-role=true to the address for the role of this instance",
 			right, s.bucket, s.prefix, name, awskeys.ErrNoSource)
 	case answer.StatusCode == http.StatusForbidden:
-		return fmt.Errorf("the server denies %s for %s/%s%s (%w): give credentials with that right, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", right, s.bucket, s.prefix, name, err)
+		return fmt.Errorf("the server denies %s for %s/%s%s (%w): give credentials with that permission, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", right, s.bucket, s.prefix, name, err)
 	}
 	return fmt.Errorf("%s for %s/%s%s: %w", right, s.bucket, s.prefix, name, err)
 }

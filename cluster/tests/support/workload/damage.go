@@ -84,7 +84,7 @@ func (w *Workload) remainingFlips() (remaining []*flip) {
 		w.damage.mu.Lock()
 		f.goneAt = time.Now()
 		w.damage.mu.Unlock()
-		w.options.Note("the damaged batch of %s on broker %d is gone", f.replica.partition, f.replica.broker)
+		w.options.Note("the corrupt batch of %s on broker %d is gone", f.replica.partition, f.replica.broker)
 	}
 	return remaining
 }
@@ -355,7 +355,7 @@ func (w *Workload) CheckDamageReport(broker int32, topic string, partition int32
 	d.mu.Lock()
 	isTrue := d.elsewhere[replica] || slices.ContainsFunc(d.flips, func(f *flip) bool { return f.replica == replica })
 	d.mu.Unlock()
-	if w.count("reports of damage"); !isTrue {
+	if w.count("reports of corruption"); !isTrue {
 		w.report(ruleNoDamage, replica.partition, "broker %d reports: %s%s", broker, text, w.model.trace(replica.partition))
 	}
 }

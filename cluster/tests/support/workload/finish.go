@@ -51,7 +51,7 @@ func (w *Workload) Finish() {
 			restoredAt = time.Now()
 		}
 		for _, f := range w.remainingFlips() {
-			return fmt.Errorf("broker %d still has the damaged batch of %s%s", f.replica.broker, f.replica.partition, w.model.trace(f.replica.partition))
+			return fmt.Errorf("broker %d still has the corrupt batch of %s%s", f.replica.broker, f.replica.partition, w.model.trace(f.replica.partition))
 		}
 		return nil
 	}); err != nil {

@@ -94,7 +94,7 @@ func certCA(c *cli.Context) error {
 	if err := writeNewFiles([]newFile{{filepath.Join(dir, "ca.key"), key, 0o600}, {filepath.Join(dir, "ca.pem"), authority.CertificatePEM(), 0o644}}); err != nil {
 		return err
 	}
-	return printProperties(c, "the authority, for nodes and clients; keep "+filepath.Join(dir, "ca.key")+" safe",
+	return printProperties(c, "the CA, for nodes and clients; keep "+filepath.Join(dir, "ca.key")+" safe",
 		"ssl.truststore.type", "PEM", "ssl.truststore.location", filepath.Join(dir, "ca.pem"))
 }
 
@@ -180,7 +180,7 @@ func issue(c *cli.Context, names []string, issueOne func(*tlskeys.Authority, str
 func readAuthority(dir string) (*tlskeys.Authority, error) {
 	certificate, err := os.ReadFile(filepath.Join(dir, "ca.pem"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no authority in %s: make one with 'kraftgo cert ca --out %s', or give --ca DIR", dir, escape.Word(dir))
+		return nil, fmt.Errorf("there is no CA in %s: make one with 'kraftgo cert ca --out %s', or give --ca DIR", dir, escape.Word(dir))
 	}
 	if err != nil {
 		return nil, err
@@ -191,7 +191,7 @@ func readAuthority(dir string) (*tlskeys.Authority, error) {
 	}
 	authority, err := tlskeys.ReadAuthority(certificate, key)
 	if err != nil {
-		return nil, fmt.Errorf("the authority in %s: %w", dir, err)
+		return nil, fmt.Errorf("the CA in %s: %w", dir, err)
 	}
 	return authority, nil
 }

@@ -251,7 +251,7 @@ func setPassword(c *cli.Context, s *connection.Session, successText, user, passw
 	}
 	fmt.Fprintln(c.App.Writer, escape.Line(successText))
 	if len(files) > 1 {
-		fmt.Fprintf(c.App.Writer, "the authority's certificate is in %s, which ssl.ca.location names\n", files[1])
+		fmt.Fprintf(c.App.Writer, "the CA's certificate is in %s, which ssl.ca.location names\n", files[1])
 	}
 	if c.String("out-format") == formatLibrdkafka {
 		fmt.Fprintf(c.App.Writer, "the password is in %s, for --command-config and for librdkafka's clients\n", out)

@@ -104,14 +104,14 @@ func bucketStatus(c *cli.Context) error {
 			if status.Address != "" {
 				t.AddRow("bucket", status.Address)
 			}
-			addPoint("newest exact point", status.NewestExact)
+			addPoint("newest consistent point", status.NewestExact)
 			if status.Newest != nil && !status.Newest.IsExact {
-				addPoint("newest loose point", status.Newest)
-				t.AddRow("why it is loose", strings.Join(status.WhyLoose, "; "))
+				addPoint("newest inconsistent point", status.Newest)
+				t.AddRow("why it is inconsistent", strings.Join(status.WhyLoose, "; "))
 			}
 			addPoint("oldest point", status.Oldest)
 			if status.Checked.Number != 0 {
-				addPoint("last sound check", &status.Checked)
+				addPoint("last successful check", &status.Checked)
 			}
 			if status.SweepProblem != "" {
 				t.AddRow("deletions fail", status.SweepProblem)
@@ -129,7 +129,7 @@ func bucketStatus(c *cli.Context) error {
 				t.AddRow("tiering is behind", status.TieringProblem)
 			}
 			if status.Damage != nil {
-				t.AddRow("damage", status.Damage.String())
+				t.AddRow("corruption", status.Damage.String())
 			}
 			for _, r := range out.Restores {
 				if r.State == backupstatus.Running || status.Now.Sub(r.BeganAt) < 24*time.Hour {
@@ -145,7 +145,7 @@ func bucketStatus(c *cli.Context) error {
 		case status.Trouble() != "":
 			return exit.Refuse("%s", status.Trouble())
 		case status.NewestExact == nil:
-			return exit.Refuse("the backup has no exact point yet")
+			return exit.Refuse("the backup has no consistent point yet")
 		}
 		return nil
 	})
@@ -161,7 +161,7 @@ func bucketMark(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		return output.PrintResult(c, m, "marked the exact point %d of %s as %s", m.Number, m.Time.Format(time.RFC3339), m.Name)
+		return output.PrintResult(c, m, "marked the consistent point %d of %s as %s", m.Number, m.Time.Format(time.RFC3339), m.Name)
 	})
 }
 
@@ -196,7 +196,7 @@ func bucketAdopt(c *cli.Context) error {
 		}
 		fmt.Fprintln(c.App.Writer, "the backup goes on after the newest point of the bucket")
 		if other != nil {
-			fmt.Fprintf(c.App.Writer, "that is point %d of %s, which can be restored for one window\n", other.Number, other.Time.Format(time.RFC3339))
+			fmt.Fprintf(c.App.Writer, "that is point %d of %s, which can be restored for one retention window\n", other.Number, other.Time.Format(time.RFC3339))
 		}
 		return nil
 	})

@@ -219,7 +219,7 @@ func printRestore(c *cli.Context, r *backupstatus.TopicRestore, o backupstatus.T
 		output.PrintNote(c, "in other topics, these transactions may be committed")
 	}
 	if c.Command.Name == "restore" && !r.Point.IsExact {
-		output.PrintNote(c, "that point is loose, so %s", bucket.LooseRisk)
+		output.PrintNote(c, "that point is inconsistent, so %s", bucket.LooseRisk)
 	}
 	if len(r.SkippedGroups) > 0 {
 		output.PrintNote(c, "these groups have another type by now, and got no positions: %s", strings.Join(r.SkippedGroups, ", "))

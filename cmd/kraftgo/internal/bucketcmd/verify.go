@@ -49,7 +49,7 @@ func bucketVerify(c *cli.Context) error {
 		return exit.Refuse("%w", err)
 	}
 	if !p.Name.IsExact {
-		output.PrintNote(c, "this point is loose, so %s: %s", bucket.LooseRisk, strings.Join(p.WhyLoose, "; "))
+		output.PrintNote(c, "this point is inconsistent, so %s: %s", bucket.LooseRisk, strings.Join(p.WhyLoose, "; "))
 	}
 	content, metadataErr := b.Metadata(c.Context, p)
 	rows, tableErr := b.Table(c.Context, p)
@@ -67,12 +67,12 @@ func bucketVerify(c *cli.Context) error {
 		return exit.Refuse("point %d cannot be restored: %w. %s", p.Name.Number, err, mendingAdvice)
 	case result.Missing != nil:
 		return exit.Refuse("point %d cannot be restored whole: %s. %s. A restore of point %[1]d with --skip-damage has all records but those in the list; "+
-			"before a take-over, move the damaged objects of logs/ out of the bucket. %[4]s",
+			"before a take-over, move the corrupt objects of logs/ out of the bucket. %[4]s",
 			p.Name.Number, result.Damage[0], b.AdviseIntact(c.Context, p.Name, result.losses...), mendingAdvice)
 	case result.Damage != nil:
 		return exit.Refuse("point %d still has all its records, but older ones may not: %s. %s", p.Name.Number, result.Damage[0], mendingAdvice)
 	}
-	return output.PrintResult(c, result, "the %s point %d of %s is sound: %s with %s", p.Name.Kind(), p.Name.Number, p.Name.At().Format(time.RFC3339), plural.Count(len(rows), "partition"), operate.FormatBytes(result.Bytes))
+	return output.PrintResult(c, result, "the %s point %d of %s is intact: %s with %s", p.Name.Kind(), p.Name.Number, p.Name.At().Format(time.RFC3339), plural.Count(len(rows), "partition"), operate.FormatBytes(result.Bytes))
 }
 
 func (v *verifiedPoint) addDamage(t *output.Table) {

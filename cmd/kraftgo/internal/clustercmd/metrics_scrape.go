@@ -147,7 +147,7 @@ func writeScrapeConfig(w io.Writer, job string, targets []scrapeTarget) error {
 		line("    #   kraftgo user add prometheus --password-file prometheus.password")
 		line("    #   kraftgo acl grant prometheus describe cluster")
 		line("    scheme: https\n    basic_auth:\n      username: prometheus\n      password_file: prometheus.password")
-		line("    # ca.pem has the certificate of the authority that has signed the certificates of the brokers. If the cluster was founded\n    # with 'kraftgo init --secure', the next line is a command that takes the certificate from admin.properties:")
+		line("    # ca.pem has the certificate of the CA that has signed the certificates of the brokers. If the cluster was created\n    # with 'kraftgo init --secure', the next line is a command that takes the certificate from admin.properties:")
 		line(`    #   sed -n 's/\\n/\n/g; s/^ssl.truststore.certificates=//p' admin.properties > ca.pem`)
 		line("    tls_config:\n      ca_file: ca.pem")
 	}

@@ -11,10 +11,10 @@ func MountReadOnly(t *testing.T, dir string) {
 	t.Helper()
 	runtime.LockOSThread() // for good: the thread and its mounts end with the test
 	if err := syscall.Unshare(syscall.CLONE_NEWNS); err != nil {
-		t.Skip("the rest needs the right to make a mount namespace:", err)
+		t.Skip("the rest needs the permission to make a mount namespace:", err)
 	}
 	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
-		t.Skip("the rest needs the right to mount:", err)
+		t.Skip("the rest needs the permission to mount:", err)
 	}
 	if err := syscall.Mount(dir, dir, "", syscall.MS_BIND, ""); err != nil {
 		t.Fatal(err)

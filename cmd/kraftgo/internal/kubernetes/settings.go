@@ -15,7 +15,7 @@ const insidePrefix = "listener.name.inside."
 
 // ErrNeedsACLs is the error of [CheckSettings] for settings that work only with ACLs, which a new cluster cannot have.
 var ErrNeedsACLs = errors.New("super.users: with secure=false all clients and hooks are User:ANONYMOUS, who is locked out unless ACLs allow it already. " +
-	"Do not enforce ACLs, or found a cluster with secure=true")
+	"Do not enforce ACLs, or create a cluster with secure=true")
 
 // CheckSettings returns an error if settings that suit a node would lock out the chart's probes or
 // hooks. The values must be canonical. isSecure is the chart's value secure.

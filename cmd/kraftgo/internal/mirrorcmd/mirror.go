@@ -283,7 +283,7 @@ func addMirrorPlan(t *output.Table, plan operate.MirrorPlan, o operate.MirrorOpt
 		t.AddLine("no topic is copied now: --topics is a regular expression for whole names, such as 'orders|pay.*'")
 	}
 	for _, right := range plan.MissingRights {
-		t.AddLine("missing right at the source: %s", right)
+		t.AddLine("missing permission at the source: %s", right)
 	}
 	addOmissions(t, plan.NotCarried, plan.MissingUsers)
 	addRiskyDefaults(t, plan.RiskyDefaults)
@@ -298,7 +298,7 @@ func addRiskyDefaults(t *output.Table, defaults []operate.MirrorDefault) {
 // addOmissions lists what a mirror leaves to the operator.
 func addOmissions(t *output.Table, notCarried []operate.MirrorOmitted, missingUsers []string) {
 	for _, o := range notCarried {
-		t.AddLine("not carried: %s", o)
+		t.AddLine("not copied: %s", o)
 	}
 	for _, user := range missingUsers {
 		t.AddLine("missing user: %s; passwords cannot be copied, and 'kraftgo user add %s' sets one", escape.Name(user), escape.Argument(user))

@@ -236,7 +236,7 @@ func addCutover(t *output.Table, r switchResult) {
 	}
 	for _, group := range r.Groups {
 		if slices.ContainsFunc(r.NotCarried, func(o operate.MirrorOmitted) bool { return o.Kind == "group" && o.Name == group }) {
-			t.AddLine("group %s goes on here; read what is not carried for it below", escape.Name(group))
+			t.AddLine("group %s goes on here; read what is not copied for it below", escape.Name(group))
 		} else {
 			t.AddLine("group %s goes on where it has stopped", escape.Name(group))
 		}

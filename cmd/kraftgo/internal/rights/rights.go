@@ -250,6 +250,6 @@ func WarnOfHiddenItems(c *cli.Context, s *connection.Session, grant string) {
 	// An error leaves the list without the hint. Brokers before Kafka 2.8 lack the request.
 	if isRestricted, err := s.Cluster.IsRestricted(s.Ctx); err == nil && isRestricted {
 		commands, _ := GrantNames(c).Commands(grant) // the names of what is hidden are never known
-		fmt.Fprintf(c.App.ErrWriter, "kraftgo: brokers hide what this user has no right to see. A super user allows more with: %s\n", commands[0])
+		fmt.Fprintf(c.App.ErrWriter, "kraftgo: brokers hide what this user has no permission to see. A super user allows more with: %s\n", commands[0])
 	}
 }

@@ -17,7 +17,7 @@ func TestPublicAuthoritiesWithoutASystemThatHasThem(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("SSL_CERT_FILE") == os.DevNull {
 		if pool, err := x509.SystemCertPool(); err != nil || pool.Equal(x509.NewCertPool()) {
-			t.Fatalf("there is no authority (%v), want the built-in ones", err)
+			t.Fatalf("there is no CA (%v), want the built-in ones", err)
 		}
 		return
 	}

@@ -53,7 +53,7 @@ Every command with its flags and an example, generated from the code.
 | exit code | meaning |
 |---|---|
 | 0 | done |
-| 1 | the command was used wrongly, a node could not start, 'storage check' found damage, or 'topic compare' found replicas that differ or cannot be read |
+| 1 | the command was used wrongly, a node could not start, 'storage check' found corruption, or 'topic compare' found replicas that differ or cannot be read |
 | 2 | the broker refused, or could not be reached |
 | 3 | 'apply --dry-run' found a difference |
 | 130 | a signal ended the command before it was done |

@@ -33,8 +33,8 @@ func checkBucketIsNew(ctx context.Context, settings map[string]string) error {
 	case errors.Is(err, bucket.ErrNoBackup):
 		return nil
 	case err != nil:
-		return fmt.Errorf("no cluster is founded, since its bucket may have the backup of an earlier one: %w", err)
+		return fmt.Errorf("no cluster is created, since its bucket may have the backup of an earlier one: %w", err)
 	}
-	return fmt.Errorf("no cluster is founded: the volumes are empty, but %s has the backup of an earlier cluster. "+
+	return fmt.Errorf("no cluster is created: the volumes are empty, but %s has the backup of an earlier cluster. "+
 		"If its volumes are lost, restore it: 'kraftgo manual kubernetes#back-up-and-restore'. For an empty cluster, give the backup another prefix", b.Address)
 }

@@ -38,9 +38,9 @@ func takeExactPoint(c *cli.Context, limit time.Duration) error {
 			return err
 		}
 		if !point.IsExact {
-			return fmt.Errorf("point %d is loose", point.Number)
+			return fmt.Errorf("point %d is inconsistent", point.Number)
 		}
-		fmt.Fprintf(c.App.Writer, "took the exact point %d of the backup\n", point.Number)
+		fmt.Fprintf(c.App.Writer, "took the consistent point %d of the backup\n", point.Number)
 		return nil
 	})
 }

@@ -257,7 +257,7 @@ func runAndLogEnd(c *cli.Context, conf cluster.Config, mode startMode, choose st
 // runConfigured runs a node with the given configuration, until a signal or a failure ends it.
 func runConfigured(c *cli.Context, conf cluster.Config, mode startMode, choose startChooser) (err error) {
 	if mode == founding && c.IsSet("seed") {
-		return fmt.Errorf("'kraftgo init' founds a new cluster, and has no use for --seed: 'kraftgo join --data DIR --seed %s' joins the cluster of that seed", escape.Word(c.StringSlice("seed")[0]))
+		return fmt.Errorf("'kraftgo init' creates a new cluster, and has no use for --seed: 'kraftgo join --data DIR --seed %s' joins the cluster of that seed", escape.Word(c.StringSlice("seed")[0]))
 	}
 	if conf.Data == "" {
 		for _, name := range []string{"log.dirs", "log.dir"} {
@@ -547,7 +547,7 @@ func bucketFlags(c *cli.Context) string {
 }
 
 func printFounded(w io.Writer, a cluster.Address, dir string, secure, isPasswordGiven bool) {
-	fmt.Fprintf(w, "\nCluster %s is founded.\n  bootstrap server  %s\n  data directory    %s\n", a.Cluster, a.Client, absolutePath(dir))
+	fmt.Fprintf(w, "\nCluster %s is created.\n  bootstrap server  %s\n  data directory    %s\n", a.Cluster, a.Client, absolutePath(dir))
 	if a.Console != "" {
 		fmt.Fprintf(w, "  console           %s\n", a.Console)
 	}
@@ -565,6 +565,6 @@ func printFounded(w io.Writer, a cluster.Address, dir string, secure, isPassword
 	}
 	fmt.Fprintf(w, "\nNext, in another terminal:\n  kraftgo topic create orders --partitions 6 %[1]s\n  echo hello | kraftgo produce orders %[1]s\n  kraftgo consume orders --from start %[1]s\n\n", clusterFlag)
 	if secure {
-		fmt.Fprintf(w, "A user, who may do nothing yet, and the right to read and write a topic:\n  kraftgo user add alice --generate --out alice.properties %[1]s\n  kraftgo acl grant alice produce topic orders %[1]s\n  kraftgo acl grant alice consume topic orders --group billing %[1]s\n\n", clusterFlag)
+		fmt.Fprintf(w, "A user, who may do nothing yet, and the permission to read and write a topic:\n  kraftgo user add alice --generate --out alice.properties %[1]s\n  kraftgo acl grant alice produce topic orders %[1]s\n  kraftgo acl grant alice consume topic orders --group billing %[1]s\n\n", clusterFlag)
 	}
 }

@@ -199,10 +199,10 @@ func TestTheLastPointHasTheLastTopic(t *testing.T) {
 	b := commandtest.NewBackup(t)
 	node := sh.Start(t, b.Node("init", t.TempDir(), "--bucket", b.Dir, "--set", "cluster.bucket.interval.ms=3600000")...)
 	sh.Setenv("KRAFTGO_BOOTSTRAP_SERVER", commandtest.ReadReady(t, node)["client"])
-	sh.Ends(t, 0, "", "kubernetes last-point --wait 2m", "took the exact point")
+	sh.Ends(t, 0, "", "kubernetes last-point --wait 2m", "took the consistent point")
 	sh.Must(t, "", "topic", "create", "orders")
 	sh.Must(t, "last\n", "produce", "orders")
-	sh.Ends(t, 0, "", "kubernetes last-point --wait 2m", "took the exact point")
+	sh.Ends(t, 0, "", "kubernetes last-point --wait 2m", "took the consistent point")
 	sh.Ends(t, 0, "", "bucket verify "+b.Dir+" --bucket-key-file "+b.Key, "1 partition")
 	sh.Ends(t, 0, "", "kubernetes last-point --wait 10ms -b "+port.Reserve(t), "keep the volumes")
 }

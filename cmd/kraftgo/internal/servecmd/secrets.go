@@ -84,7 +84,7 @@ func readGivenAuthority(settings map[string]string) ([]byte, error) {
 	case !hasCertificate && !hasKey:
 		return nil, nil
 	case !hasCertificate || !hasKey:
-		return nil, fmt.Errorf("an authority needs both %s and %s; 'kraftgo cert ca' makes the two files", certificateSetting, keySetting)
+		return nil, fmt.Errorf("a CA needs both %s and %s; 'kraftgo cert ca' makes the two files", certificateSetting, keySetting)
 	}
 	certificate, err := os.ReadFile(settings[certificateSetting])
 	if err != nil {
@@ -98,7 +98,7 @@ func readGivenAuthority(settings map[string]string) ([]byte, error) {
 	}
 	authority := tlskeys.JoinPEM(key, certificate)
 	if _, err := tlskeys.ReadAuthority(authority, nil); err != nil {
-		return nil, fmt.Errorf("the authority in %s and %s: %w; 'kraftgo cert ca' makes one", settings[certificateSetting], settings[keySetting], err)
+		return nil, fmt.Errorf("the CA in %s and %s: %w; 'kraftgo cert ca' makes one", settings[certificateSetting], settings[keySetting], err)
 	}
 	return authority, nil
 }

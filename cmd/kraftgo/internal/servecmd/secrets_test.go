@@ -153,7 +153,7 @@ func TestSecureClusterWithAKeyDirectory(t *testing.T) {
 	founder.Signal(t, syscall.SIGKILL)
 	founder.WaitForExit(t, -1)
 	commandtest.WritePrivate(t, first, "meta.json", strings.NewReplacer(`"founded": true`, `"founded": false`, `"checksum"`, `"edited"`).Replace(string(mustRead(t, filepath.Join(first, "meta.json")))))
-	nodeEnds(t, sh, "founding was interrupted", "run", "--data", first, "--expect", "1", "--internal", "127.0.0.1:0")
+	nodeEnds(t, sh, "creation was interrupted", "run", "--data", first, "--expect", "1", "--internal", "127.0.0.1:0")
 
 	commandtest.ReadReady(t, sh.Start(t, secureRun(first, gossip, "--expect", "1", keyFlag)...))
 	member := sh.Start(t, secureRun(second, "127.0.0.1:0", "--seed", gossip, keyFlag)...)
@@ -178,7 +178,7 @@ func TestSecureNodeRefusesAnOpenCluster(t *testing.T) {
 	for range 2 { // at its first start, and when it is started again
 		r := sh.Start(t, secureRun(joiner, "127.0.0.1:0", flags...)...)
 		r.WaitForExit(t, 1)
-		if log := r.Errs.String(); !strings.Contains(log, "was not founded with --secure") {
+		if log := r.Errs.String(); !strings.Contains(log, "was not created with --secure") {
 			t.Errorf("the node ended with\n%s\nwant that the cluster is not a secure one", log)
 		}
 	}
@@ -195,7 +195,7 @@ func TestWrongSecretsAreRefused(t *testing.T) {
 	writeKeyDirectory(t, files)
 	const together = "--secure --expect 3 --seed 127.0.0.1:1 "
 	for flags, want := range map[string]string{
-		together: "lacks the cluster's secret (cluster.secret.file), and the administrator's password (cluster.admin.password.file), and an authority",
+		together: "lacks the cluster's secret (cluster.secret.file), and the administrator's password (cluster.admin.password.file), and a CA",
 		"--secure --founder no-such-host --seed 127.0.0.1:1":                                                           "Other nodes join it with a token",
 		together + "--set cluster.secret=short":                                                                        "has 5 bytes",
 		together + "--set cluster.secret=0123456789abcdef --secret-file x":                                             "are both set",
@@ -203,7 +203,7 @@ func TestWrongSecretsAreRefused(t *testing.T) {
 		together + "--set cluster.admin.password.file=" + commandtest.WritePrivate(t, files, "empty", "\n"):            "the password is empty",
 		together + "--set cluster.admin.password.file=DIR/missing":                                                     "no such file",
 		together + "--set cluster.authority.key.file=DIR/tls.key":                                                      "needs both",
-		together + "--set cluster.authority.key.file=DIR/tls.key --set cluster.authority.certificate.file=DIR/tls.crt": "not that of an authority",
+		together + "--set cluster.authority.key.file=DIR/tls.key --set cluster.authority.certificate.file=DIR/tls.crt": "not that of a CA",
 		together + "--set cluster.authority.key.file=DIR/tls.key --set cluster.authority.certificate.file=DIR/ca.crt":  "does not belong to",
 		"--expect 1 --set cluster.admin.password=good-enough-4711":                                                     "give --secure",
 	} {

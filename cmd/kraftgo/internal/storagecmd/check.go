@@ -165,7 +165,7 @@ func (p *checkPrinter) finish(r inspect.Report) error {
 	} else {
 		result := ""
 		if r.Damaged == 0 {
-			result = ": no damage"
+			result = ": no corruption"
 		}
 		fmt.Fprintf(p.c.App.ErrWriter, "checked %s with %s, %s%s\n",
 			plural.Count(r.Partitions, "partition"), plural.Count(r.Segments, "segment"), operate.FormatBytes(r.Bytes), result)
@@ -182,11 +182,11 @@ func (p *checkPrinter) result(r inspect.Report) error {
 	var parts []string
 	partitions := len(p.damaged)
 	if slices.Contains(p.damaged, "") {
-		parts = append(parts, "the log directory is damaged")
+		parts = append(parts, "the log directory is corrupt")
 		partitions--
 	}
 	if partitions > 0 {
-		parts = append(parts, fmt.Sprintf("%s %s damaged", plural.Count(partitions, "partition"), plural.Pick(partitions, "is", "are")))
+		parts = append(parts, fmt.Sprintf("%s %s corrupt", plural.Count(partitions, "partition"), plural.Pick(partitions, "is", "are")))
 	}
 	if r.Lost == 0 && slices.ContainsFunc(p.steps, func(s nextStep) bool { return s.text == startAfterWALDamage }) {
 		parts = append(parts, "the newest records may be lost")
@@ -226,11 +226,11 @@ func printSteps(out io.Writer, steps []nextStep) {
 // These are the next steps.
 const (
 	fetchAnew = "If other brokers have these partitions ('kraftgo topic describe TOPIC'), remove these directories and start the node: it fetches the partitions again. " +
-		"If not, 'kraftgo storage repair' keeps all records that are valid. When a broker of Apache Kafka starts, it may delete all records of a log from the damaged place on. So copy these directories before you start it."
+		"If not, 'kraftgo storage repair' keeps all records that are valid. When a broker of Apache Kafka starts, it may delete all records of a log from the corrupt place on. So copy these directories before you start it."
 	remakeIndexes       = "Remove these files and start the node: it makes them again from the records."
 	restoreTier         = "Do not remove these files, and no repair helps. Start the node. If the partition gets no leader, 'kraftgo topic elect --unclean' makes a replica take the records from the bucket; below level 5, use 'kraftgo topic restore'."
 	startNode           = "Start the node: it repairs this by itself, from another broker if records are missing. If a partition gets no leader, 'kraftgo cluster health' names the election."
-	startAfterWALDamage = "Start the node. After a power cut it fetches its partitions again. One that no other broker has needs 'kraftgo topic elect TOPIC --unclean'."
+	startAfterWALDamage = "Start the node. After a power loss it fetches its partitions again. One that no other broker has needs 'kraftgo topic elect TOPIC --unclean'."
 	remakeMetadataFile  = "'kraftgo storage repair' rebuilds this file. Do not remove it: a broker of Apache Kafka does not use a log without it."
 	repairFile          = "The node does not start with this file. 'kraftgo storage repair' rebuilds it."
 	checkAsNodeUser     = "If the system says 'permission denied', run the check as the user that the node runs as. Otherwise the disk is failing: replace it."

@@ -62,7 +62,7 @@ func storageDump(c *cli.Context) error {
 		return fmt.Errorf("write: %w", err)
 	}
 	if unreadable > 0 {
-		return fmt.Errorf("%s could not be read; 'kraftgo storage check' says what is damaged", plural.Count(unreadable, "file"))
+		return fmt.Errorf("%s could not be read; 'kraftgo storage check' says what is corrupt", plural.Count(unreadable, "file"))
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (p *itemTable) print(item inspect.Item) error {
 			_, err := fmt.Fprintf(p.out, "NOT SHOWN: %s\n", i.Reason)
 			return err
 		}
-		_, err := fmt.Fprintf(p.out, "DAMAGED: bytes %d to %d: %s\n", i.From, i.To-1, i.Reason)
+		_, err := fmt.Fprintf(p.out, "CORRUPT: bytes %d to %d: %s\n", i.From, i.To-1, i.Reason)
 		return err
 	case *inspect.Note:
 		_, err := fmt.Fprintln(p.out, i.Text)

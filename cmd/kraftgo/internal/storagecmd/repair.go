@@ -29,7 +29,7 @@ const repairHelp = `Example:
 
 DIR is the data directory of a kraftgo node, or a log directory of Apache Kafka. The node must be stopped. Without --yes the command
 only says what it would do, and what is lost. If another broker has a partition, do not repair it: a running node of kraftgo replaces
-the damaged records with those of the other broker, and a broker of Kafka fetches a partition again if its directory is gone.
+the corrupt records with those of the other broker, and a broker of Kafka fetches a partition again if its directory is gone.
 
 A repair keeps all valid records at their offsets, and consumers continue after the lost ones. With --cut it truncates a log at the first lost
 record. Files that it replaces or removes are quarantined in directories whose names end in -aside.`
@@ -105,7 +105,7 @@ type repairPrinter struct {
 // run carries out the plans if the user has said --yes. Otherwise it returns an error.
 func (p *repairPrinter) run(plans []*inspect.Plan) error {
 	if !p.c.Bool("yes") {
-		next := "start the node. While it runs, it replaces the damaged records with those of the other broker, and nothing is lost."
+		next := "start the node. While it runs, it replaces the corrupt records with those of the other broker, and nothing is lost."
 		if p.isKafka {
 			next = "remove the partition's directory on this machine, and start the broker. It fetches the partition again, and nothing is lost."
 		}
@@ -235,7 +235,7 @@ func describePlan(p *inspect.Plan) string {
 	case slices.ContainsFunc(p.Findings, isWALDamage):
 		fmt.Fprintf(&out, "  repair: only keeps a copy of the write-ahead log, so start the node instead. The newest records may be lost\n")
 	case len(p.Lost) == 0:
-		fmt.Fprintf(&out, "  repair: rebuild the damaged files. No record is lost\n")
+		fmt.Fprintf(&out, "  repair: rebuild the corrupt files. No record is lost\n")
 	default:
 		fmt.Fprintf(&out, "  repair: keep all valid records at their offsets. Consumers continue after the lost ones:\n")
 		for i, l := range p.Lost {

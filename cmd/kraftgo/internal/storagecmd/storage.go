@@ -36,7 +36,7 @@ const checkHelp = `Example:
 
 DIR is the data directory of a kraftgo node, a log directory of Apache Kafka, or a partition's directory. The default is the
 setting data.dir in the environment (KRAFTGO_DATA_DIR). The node must be stopped. The command reads all records, and changes
-nothing. The exit code is 1 if something is damaged. With json, each finding is a line, and the last line sums up.`
+nothing. The exit code is 1 if something is corrupt. With json, each finding is a line, and the last line sums up.`
 
 // Command returns 'kraftgo storage'.
 func Command() *cli.Command {

@@ -19,8 +19,8 @@ func TestStorageCheckSumsUp(t *testing.T) {
 	}
 	for want, findings := range map[string][]inspect.Finding{
 		"": {finding(inspect.UnfinishedTail, "t-0", "t-0/x.log")},
-		"1 partition is damaged; no record is lost":                                 {finding(inspect.DamagedBatch, "t-0", "t-0/x.log"), finding(inspect.DamagedIndex, "t-0", "t-0/x.index")},
-		"the log directory is damaged; 2 partitions are damaged; no record is lost": {finding(inspect.DamagedDirectory, "", "m"), finding(inspect.WrongEpoch, "t-0", "t-0/x.log"), finding(inspect.WrongOwner, "t-1", "t-1")},
+		"1 partition is corrupt; no record is lost":                                 {finding(inspect.DamagedBatch, "t-0", "t-0/x.log"), finding(inspect.DamagedIndex, "t-0", "t-0/x.index")},
+		"the log directory is corrupt; 2 partitions are corrupt; no record is lost": {finding(inspect.DamagedDirectory, "", "m"), finding(inspect.WrongEpoch, "t-0", "t-0/x.log"), finding(inspect.WrongOwner, "t-1", "t-1")},
 		"2 files or directories could not be read":                                  {finding(inspect.Unreadable, "t-0", "t-0/x.log"), finding(inspect.Unreadable, "", "m")},
 	} {
 		var out, errs strings.Builder

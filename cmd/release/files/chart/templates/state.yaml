@@ -58,7 +58,7 @@
 {{- $before := (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-state")).data }}
 {{- if and $before (include "kraftgo.hasVolumes" .) }}
 {{- if ne $before.secure (toString $v.secure) }}
-{{- fail (printf "secure: the cluster in the volumes data-%s-N was founded with secure=%s, and keeps that. For a new cluster, choose another name, or delete these volumes. The ConfigMap %[1]s-state has this record" $name $before.secure) }}
+{{- fail (printf "secure: the cluster in the volumes data-%s-N was created with secure=%s, and keeps that. For a new cluster, choose another name, or delete these volumes. The ConfigMap %[1]s-state has this record" $name $before.secure) }}
 {{- end }}
 {{- if and .Release.IsInstall (lt (int $v.replicas) (int $before.replicas)) }}
 {{- fail (printf "replicas: the cluster in the volumes data-%s-N has %s nodes. Install it with replicas=%[2]s; an upgrade to fewer then drains the others" $name $before.replicas) }}
