@@ -15,7 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -76,14 +77,14 @@ type quotaName struct {
 const aclsPerPlan = 5000
 
 // planACLs plans that this cluster has the ACLs of the source, except where that concerns topics that are writable here.
-func planACLs(m *metadata.Image, mirror string, theirs []metadata.ACL) (records []metadata.Record, omitted []operate.MirrorOmitted) {
+func planACLs(m *metadata.Image, mirror string, theirs []metadata.ACL) (records []metadata.Record, omitted []mirrors.Omitted) {
 	stale, moved := copiedEntries[metadata.ACL](m, mirror, "acl"), newACLScope(m, slices.DeleteFunc(topicsOf(m, mirror), func(t topic) bool { return !t.isWritable() }))
 	// isFollowed reports whether the source's change of an ACL is made here.
 	isFollowed := func(a metadata.ACL, isAdded bool) bool {
 		concern := moved.concernOf(a)
 		if concern == ofSharedPattern || concern == ofPrincipal && isAdded == (a.Permission == auth.PermissionDeny) {
 			change := map[bool]string{true: "added", false: "removed"}[isAdded]
-			omitted = append(omitted, operate.MirrorOmitted{Kind: "acl", Name: aclName(a), Reason: fmt.Sprintf("the source has %s %s, which also concerns topics that are writable here; if you want that, do it here too", change, aclRight(a))})
+			omitted = append(omitted, mirrors.Omitted{Kind: "acl", Name: aclName(a), Reason: fmt.Sprintf("the source has %s %s, which also concerns topics that are writable here; if you want that, do it here too", change, aclRight(a))})
 			return false
 		}
 		return concern != ofTopic
@@ -99,7 +100,7 @@ func planACLs(m *metadata.Image, mirror string, theirs []metadata.ACL) (records 
 		}
 		for i, a := range list {
 			if refusals[i] != nil {
-				omitted = append(omitted, operate.MirrorOmitted{Kind: "acl", Name: aclName(a), Reason: refusals[i].Message})
+				omitted = append(omitted, mirrors.Omitted{Kind: "acl", Name: aclName(a), Reason: refusals[i].Message})
 			}
 		}
 	}
@@ -116,12 +117,12 @@ func planACLs(m *metadata.Image, mirror string, theirs []metadata.ACL) (records 
 			records = append(append(records, replaceValues(m, note, values)...), &metadata.RemoveACL{ACL: a})
 		}
 	}
-	slices.SortFunc(omitted, func(a, b operate.MirrorOmitted) int { return cmp.Compare(a.Name+a.Reason, b.Name+b.Reason) })
+	slices.SortFunc(omitted, func(a, b mirrors.Omitted) int { return cmp.Compare(a.Name+a.Reason, b.Name+b.Reason) })
 	return records, omitted
 }
 
 // planQuotas plans that this cluster has the quotas of the source, except where it has its own.
-func planQuotas(m *metadata.Image, mirror string, theirs []operate.Quotas) (records []metadata.Record, omitted []operate.MirrorOmitted) {
+func planQuotas(m *metadata.Image, mirror string, theirs []access.Quotas) (records []metadata.Record, omitted []mirrors.Omitted) {
 	stale := copiedEntries[quotaName](m, mirror, "quota")
 	valueOf := func(q quotaName) (float64, bool) {
 		if all := m.QuotasOf(q.Entity); all != nil {
@@ -149,7 +150,7 @@ func planQuotas(m *metadata.Image, mirror string, theirs []operate.Quotas) (reco
 				continue
 			}
 			planned, results := control.AlterQuotas(m, []control.QuotaChange{{Entity: parts, Ops: []control.QuotaOp{{Key: key, Value: q.Values[key]}}}})
-			switch omission := (operate.MirrorOmitted{Kind: "quota", Name: fmt.Sprint(q.Entity, " ", key)}); {
+			switch omission := (mirrors.Omitted{Kind: "quota", Name: fmt.Sprint(q.Entity, " ", key)}); {
 			case results[0].Refusal != nil:
 				omission.Reason = results[0].Refusal.Message
 				omitted = append(omitted, omission)
@@ -170,7 +171,7 @@ func planQuotas(m *metadata.Image, mirror string, theirs []operate.Quotas) (reco
 	return records, omitted
 }
 
-var noACLs = operate.MirrorOmitted{Kind: "acl", Reason: "the source enforces no ACLs"}
+var noACLs = mirrors.Omitted{Kind: "acl", Reason: "the source enforces no ACLs"}
 
 // followAccess copies the ACLs and quotas, if the mirror is to. What the source does not list stays as it is.
 func (w *reconciler) followAccess(ctx context.Context, d *definition, src *source) (f finding, err error) {
@@ -181,7 +182,7 @@ func (w *reconciler) followAccess(ctx context.Context, d *definition, src *sourc
 		return f, err
 	}
 	var acls []metadata.ACL
-	var quotas []operate.Quotas
+	var quotas []access.Quotas
 	aclErr, quotaErr := errors.ErrUnsupported, errors.ErrUnsupported
 	if d.ACLs {
 		if acls, aclErr = src.acls(ctx); errors.Is(aclErr, kerr.SecurityDisabled) {
@@ -191,12 +192,12 @@ func (w *reconciler) followAccess(ctx context.Context, d *definition, src *sourc
 		}
 	}
 	if d.Quotas {
-		if quotas, quotaErr = src.cluster.Quotas(ctx); err == nil {
+		if quotas, quotaErr = access.ListQuotas(ctx, src.cluster); err == nil {
 			err = sourceError("quotas", quotaErr)
 		}
 	}
 	f.pause += time.Duration(len(acls)+len(quotas)) * 2 * time.Millisecond
-	var omittedACLs, omittedQuotas []operate.MirrorOmitted
+	var omittedACLs, omittedQuotas []mirrors.Omitted
 	changeErr := w.change(ctx, d, func(m *metadata.Image) []metadata.Record {
 		var aclRecords, quotaRecords []metadata.Record
 		if aclErr == nil {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -72,27 +72,27 @@ type reply struct {
 
 // partitionStatus is a partition as its leader reports it.
 type partitionStatus struct {
-	Topic        string                      `json:"Topic"`
-	Partition    wire.Partition              `json:"Partition,omitempty"`
-	Epoch        wire.LeaderEpoch            `json:"Epoch,omitempty"`
-	Start        wire.Offset                 `json:"Start,omitempty"`
-	End          wire.Offset                 `json:"End,omitempty"`
-	Watermark    wire.Offset                 `json:"Watermark,omitempty"`
-	Stable       wire.Offset                 `json:"Stable,omitempty"`
-	IsSettled    bool                        `json:"IsSettled,omitempty"` // no earlier leader had a higher watermark
-	Open         []operate.MirrorTransaction `json:"Open,omitempty"`
-	SourceEnd    wire.Offset                 `json:"SourceEnd,omitempty"`
-	OffsetBytes  int64                       `json:"OffsetBytes,omitempty"` // the average size of a record
-	MillisBehind int64                       `json:"MillisBehind,omitempty"`
-	IsVerified   bool                        `json:"IsVerified,omitempty"`
-	Problem      string                      `json:"Problem,omitempty"`
-	IsStopped    bool                        `json:"IsStopped,omitempty"`
-	IsAuditDue   bool                        `json:"IsAuditDue,omitempty"`
-	IsAudited    bool                        `json:"IsAudited,omitempty"`
-	Comparison   comparison                  `json:"Comparison,omitzero"`
-	AuditFailure string                      `json:"AuditFailure,omitempty"`
-	IsDiverged   bool                        `json:"IsDiverged,omitempty"`
-	SourceEpoch  *wire.LeaderEpoch           `json:"SourceEpoch,omitempty"` // for whose note the partition waits
+	Topic        string                `json:"Topic"`
+	Partition    wire.Partition        `json:"Partition,omitempty"`
+	Epoch        wire.LeaderEpoch      `json:"Epoch,omitempty"`
+	Start        wire.Offset           `json:"Start,omitempty"`
+	End          wire.Offset           `json:"End,omitempty"`
+	Watermark    wire.Offset           `json:"Watermark,omitempty"`
+	Stable       wire.Offset           `json:"Stable,omitempty"`
+	IsSettled    bool                  `json:"IsSettled,omitempty"` // no earlier leader had a higher watermark
+	Open         []mirrors.Transaction `json:"Open,omitempty"`
+	SourceEnd    wire.Offset           `json:"SourceEnd,omitempty"`
+	OffsetBytes  int64                 `json:"OffsetBytes,omitempty"` // the average size of a record
+	MillisBehind int64                 `json:"MillisBehind,omitempty"`
+	IsVerified   bool                  `json:"IsVerified,omitempty"`
+	Problem      string                `json:"Problem,omitempty"`
+	IsStopped    bool                  `json:"IsStopped,omitempty"`
+	IsAuditDue   bool                  `json:"IsAuditDue,omitempty"`
+	IsAudited    bool                  `json:"IsAudited,omitempty"`
+	Comparison   comparison            `json:"Comparison,omitzero"`
+	AuditFailure string                `json:"AuditFailure,omitempty"`
+	IsDiverged   bool                  `json:"IsDiverged,omitempty"`
+	SourceEpoch  *wire.LeaderEpoch     `json:"SourceEpoch,omitempty"` // for whose note the partition waits
 	// MillisSinceGap is the time since this leader last passed records that the source had deleted; 0: never.
 	MillisSinceGap int64 `json:"MillisSinceGap,omitempty"`
 }
@@ -208,7 +208,7 @@ func (s *Service) describe(q *call, f *follower) (a reply, isDone bool) {
 func describePartition(p *replica.Partition, epoch wire.LeaderEpoch) partitionStatus {
 	s := partitionStatus{Topic: p.Name.Topic, Partition: p.Name.Partition, Epoch: epoch, Start: p.Log().Start(), IsSettled: p.HasSettledWatermark(), Stable: p.LastStableOffset(), Watermark: p.HighWatermark()}
 	for _, t := range p.Log().OpenTransactions() {
-		s.Open = append(s.Open, operate.MirrorTransaction{Partition: int32(s.Partition), ProducerID: int64(t.ID), FirstOffset: int64(t.TransactionStart)})
+		s.Open = append(s.Open, mirrors.Transaction{Partition: int32(s.Partition), ProducerID: int64(t.ID), FirstOffset: int64(t.TransactionStart)})
 	}
 	s.End = p.Log().End() // last, so that it covers the marker of a transaction that is not listed
 	return s

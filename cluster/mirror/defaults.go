@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -114,11 +115,11 @@ func (s *Service) lastingNote(m *metadata.Image, name string) map[string]string 
 type defaultsCheck struct {
 	settings control.Settings
 	image    *metadata.Image
-	found    map[string]operate.MirrorDefault // by the name of the topic setting
+	found    map[string]mirrors.Default // by the name of the topic setting
 }
 
 func (s *Service) newDefaultsCheck(m *metadata.Image) *defaultsCheck {
-	return &defaultsCheck{s.opts.Settings, m, map[string]operate.MirrorDefault{}}
+	return &defaultsCheck{s.opts.Settings, m, map[string]mirrors.Default{}}
 }
 
 func (c *defaultsCheck) addTopic(topic string, inherited, overrides map[string]string) {
@@ -148,7 +149,7 @@ func (c *defaultsCheck) addTopic(topic string, inherited, overrides map[string]s
 	}
 }
 
-func (c *defaultsCheck) result() (list []operate.MirrorDefault) {
+func (c *defaultsCheck) result() (list []mirrors.Default) {
 	for _, name := range slices.Sorted(maps.Keys(c.found)) {
 		d := c.found[name]
 		k := config.Lookup(config.Topic, name)
@@ -160,7 +161,7 @@ func (c *defaultsCheck) result() (list []operate.MirrorDefault) {
 }
 
 // advise returns how this cluster gets the source's default.
-func (c *defaultsCheck) advise(k *config.Key, d operate.MirrorDefault) string {
+func (c *defaultsCheck) advise(k *config.Key, d mirrors.Default) string {
 	pair := d.Setting + "=" + d.Source
 	advice := fmt.Sprintf("'kraftgo config set brokers %s' fixes it", escape.Argument(pair))
 	if c.settings.TopicValues(c.image, "", k)[0].Source == control.SourceBroker {
@@ -185,7 +186,7 @@ func (c *defaultsCheck) advise(k *config.Key, d operate.MirrorDefault) string {
 }
 
 // riskyDefaults returns the defaults from which only inherited overrides protect some topics.
-func (s *Service) riskyDefaults(m *metadata.Image, topics []string) []operate.MirrorDefault {
+func (s *Service) riskyDefaults(m *metadata.Image, topics []string) []mirrors.Default {
 	check := s.newDefaultsCheck(m)
 	for _, name := range topics {
 		check.addTopic(name, s.inheritedBy(m, name), overridesOf(m, name))
@@ -194,7 +195,7 @@ func (s *Service) riskyDefaults(m *metadata.Image, topics []string) []operate.Mi
 }
 
 // allRiskyDefaults is riskyDefaults for all topics that a caller may describe, also those of deleted mirrors.
-func (s *Service) allRiskyDefaults(by Caller) []operate.MirrorDefault {
+func (s *Service) allRiskyDefaults(by Caller) []mirrors.Default {
 	m := s.image()
 	topics := slices.Clone(m.ConfigResources(metadata.ResourceMirroredTopic))
 	return s.riskyDefaults(m, slices.DeleteFunc(topics, func(name string) bool { return !by.MayDescribe(auth.Topic, name) }))

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -38,7 +38,7 @@ const (
 
 // definition is a mirror as the metadata has it.
 type definition struct {
-	operate.MirrorOptions
+	mirrors.Options
 	Request       string `json:"request"` // the id of the request that created it
 	SourceCluster string `json:"sourceCluster"`
 	IsPaused      bool   `json:"paused"`
@@ -46,7 +46,7 @@ type definition struct {
 	// SkipsVendors says that the topics and groups of vendors are left out. It is set in new mirrors.
 	SkipsVendors bool `json:"skipsVendors,omitempty"`
 	// Ended is the state after all topics were made writable, or "".
-	Ended operate.MirrorState `json:"ended"`
+	Ended mirrors.State `json:"ended"`
 
 	name        string
 	text, login string // as stored
@@ -128,7 +128,7 @@ func (d *definition) check() error {
 	switch {
 	case len(d.name) > maxNameBytes || !validName.MatchString(d.name):
 		return fmt.Errorf("the name of a mirror has at most %d letters, digits, '.', '_' and '-', and begins with a letter or digit", maxNameBytes)
-	case len(toJSON(d.MirrorOptions)) > maxOptionsBytes:
+	case len(toJSON(d.Options)) > maxOptionsBytes:
 		return fmt.Errorf("the addresses and expressions have more than %d bytes: make several mirrors", maxOptionsBytes)
 	case len(d.Servers) == 0:
 		return errors.New("the address of the source is missing")

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -20,7 +20,7 @@ func (a *attempt) failOver() bool {
 		for _, t := range a.topics {
 			if ok {
 				t.note = failoverNote(t, statuses)
-				t.note[control.MirrorWritableKey] = string(operate.MirrorFailedOver)
+				t.note[control.MirrorWritableKey] = string(mirrors.StateFailedOver)
 				a.result.Topics = append(a.result.Topics, describeTopic(t, statuses, nil))
 			}
 		}
@@ -52,7 +52,7 @@ func (a *attempt) failOver() bool {
 			return a.wait("the transactions in %s are being aborted", name)
 		}
 	}
-	return a.makeWritable(operate.MirrorFailedOver, func(topic) map[string]string { return map[string]string{} })
+	return a.makeWritable(mirrors.StateFailedOver, func(topic) map[string]string { return map[string]string{} })
 }
 
 // failoverNote returns what the note of a topic must have before its transactions are aborted.
@@ -61,7 +61,7 @@ func failoverNote(t topic, statuses leaderStatuses) map[string]string {
 		return maps.Clone(t.note)
 	}
 	var ends []wire.Offset
-	var open []operate.MirrorTransaction
+	var open []mirrors.Transaction
 	for i := range t.Partitions {
 		p := statuses.of(t.Name, i)
 		ends, open = append(ends, p.End), append(open, p.Open...)
@@ -168,7 +168,7 @@ func (a *attempt) warnOfUnawaited(statuses leaderStatuses) {
 		if byTopic[t.Name] = list; t.isWritable() {
 			delete(byTopic, t.Name)
 		}
-		if t.note[control.MirrorWritableKey] == string(operate.MirrorFailedOver) && a.by.MayDescribe(auth.Topic, t.Name) {
+		if t.note[control.MirrorWritableKey] == string(mirrors.StateFailedOver) && a.by.MayDescribe(auth.Topic, t.Name) {
 			a.warn("the offsets of groups have gone on since topic %s was failed over; a group may skip records whose results it had written there", t.Name)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -46,7 +46,7 @@ func (w *reconciler) followGroups(ctx context.Context, d *definition, src *sourc
 	if err != nil {
 		return f, err
 	}
-	var omitted []operate.MirrorOmitted
+	var omitted []mirrors.Omitted
 	err = w.change(ctx, d, func(m *metadata.Image) (records []metadata.Record) {
 		records, omitted = w.service.planGroupSettings(m, d, theirs)
 		return records
@@ -56,7 +56,7 @@ func (w *reconciler) followGroups(ctx context.Context, d *definition, src *sourc
 }
 
 // groupSettings returns what is set on groups, by group and name. It leaves out the groups that it may not read.
-func (s *source) groupSettings(ctx context.Context, names []string) (all map[string]map[string]string, unread []operate.MirrorOmitted, _ error) {
+func (s *source) groupSettings(ctx context.Context, names []string) (all map[string]map[string]string, unread []mirrors.Omitted, _ error) {
 	all = map[string]map[string]string{}
 	var denied []string
 	for chunk := range slices.Chunk(names, groupsPerRequest) {
@@ -86,16 +86,16 @@ func (s *source) groupSettings(ctx context.Context, names []string) (all map[str
 	}
 	for i, name := range denied {
 		if reason := "its settings, if it has any, since the mirror's user lacks DescribeConfigs on it"; i < maxListed {
-			unread = append(unread, operate.MirrorOmitted{Kind: "group", Name: name, Reason: reason})
+			unread = append(unread, mirrors.Omitted{Kind: "group", Name: name, Reason: reason})
 		} else {
-			return all, append(unread, operate.MirrorOmitted{Kind: "group", Reason: fmt.Sprintf("the settings of %d more, for the same reason", len(denied)-i)}), nil
+			return all, append(unread, mirrors.Omitted{Kind: "group", Reason: fmt.Sprintf("the settings of %d more, for the same reason", len(denied)-i)}), nil
 		}
 	}
 	return all, unread, nil
 }
 
 // planGroupSettings plans that groups have the settings of the source, except where they have their own.
-func (s *Service) planGroupSettings(m *metadata.Image, d *definition, theirs map[string]map[string]string) (records []metadata.Record, omitted []operate.MirrorOmitted) {
+func (s *Service) planGroupSettings(m *metadata.Image, d *definition, theirs map[string]map[string]string) (records []metadata.Record, omitted []mirrors.Omitted) {
 	copied := map[string]map[string]bool{}
 	for setting := range copiedEntries[groupSetting](m, d.name, "group") {
 		if copied[setting.Group] == nil {
@@ -107,7 +107,7 @@ func (s *Service) planGroupSettings(m *metadata.Image, d *definition, theirs map
 		resource, before := metadata.Resource{Type: metadata.ResourceGroup, Name: group}, len(records)
 		var notes []metadata.Record
 		omit := func(format string, args ...any) {
-			omitted = append(omitted, operate.MirrorOmitted{Kind: "group", Name: group, Reason: fmt.Sprintf(format, args...)})
+			omitted = append(omitted, mirrors.Omitted{Kind: "group", Name: group, Reason: fmt.Sprintf(format, args...)})
 		}
 		for name := range copied[group] {
 			if _, ok := theirs[group][name]; !ok {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -28,13 +28,13 @@ func (s *source) deniedAmong(ctx context.Context, names []string) ([]string, err
 }
 
 // findHiddenTopics asks for a topic that nobody has. If the source refuses that, it may have topics that it does not list.
-func (s *source) findHiddenTopics(ctx context.Context, d *definition) ([]operate.MirrorOmitted, error) {
+func (s *source) findHiddenTopics(ctx context.Context, d *definition) ([]mirrors.Omitted, error) {
 	if _, isAll := d.topicChoice().spelledIn(d.Topics); isAll {
 		return nil, nil
 	}
 	if denied, err := s.deniedAmong(ctx, []string{"kraftgo-mirror-probe"}); len(denied) == 0 {
 		return nil, err
 	}
-	return []operate.MirrorOmitted{{Kind: "topic", Reason: "the mirror's user lacks Describe on some or all topics, so the source may have some that it does not list, and that are not copied; " +
+	return []mirrors.Omitted{{Kind: "topic", Reason: "the mirror's user lacks Describe on some or all topics, so the source may have some that it does not list, and that are not copied; " +
 		"grant Read on all topics, or name those that matter with --topics 'a|b'"}}, nil
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/annotation"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -15,7 +15,7 @@ import (
 
 var (
 	definitionNote = annotation.JSON[definition](annotation.MirrorDefinition)
-	abortedNote    = annotation.JSON[[]operate.MirrorTransaction](annotation.Aborted)
+	abortedNote    = annotation.JSON[[]mirrors.Transaction](annotation.Aborted)
 	copiedNote     = annotation.New(annotation.Copied, func(at annotation.Place, _ string) (bool, error) { return true, checkEntry(at.Resource) })
 	removedNote    = annotation.New(annotation.Removed, func(at annotation.Place, text string) (time.Time, error) {
 		removedAt, err := time.Parse(time.RFC3339, text)

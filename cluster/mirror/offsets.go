@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -142,7 +142,7 @@ func (w *reconciler) followOffsets(ctx context.Context, d *definition, src *sour
 		held, heldErr = w.releaseSnapshot(ctx, d, src)
 	}
 	if w.waiting != nil && time.Since(w.waiting.takenAt) > UnreadableDelay && len(held) > 0 {
-		f.notCarried = append(f.notCarried, operate.MirrorOmitted{Kind: "group", Reason: fmt.Sprintf("the offsets of %s ago wait until the records before them are copied, and their transactions have ended, in %s",
+		f.notCarried = append(f.notCarried, mirrors.Omitted{Kind: "group", Reason: fmt.Sprintf("the offsets of %s ago wait until the records before them are copied, and their transactions have ended, in %s",
 			time.Since(w.waiting.takenAt).Round(time.Second), plural.Count(len(held), "partition"))})
 	}
 	if w.hasReleased {
@@ -160,7 +160,7 @@ func (w *reconciler) followOffsets(ctx context.Context, d *definition, src *sour
 		return !k.isCopied && (k.position != deleted || began.Sub(k.changedAt) > deletionDelay)
 	})
 	for _, name := range busy {
-		f.notCarried = append(f.notCarried, operate.MirrorOmitted{Kind: "group", Name: name, Reason: "it has members here, so its offsets stay as they are"})
+		f.notCarried = append(f.notCarried, mirrors.Omitted{Kind: "group", Name: name, Reason: "it has members here, so its offsets stay as they are"})
 	}
 	if found.err == nil {
 		w.trimRepartitions(ctx, found.positions)

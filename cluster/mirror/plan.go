@@ -10,11 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // plan asks the source what a new mirror would copy.
-func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan, error) {
+func (s *Service) plan(ctx context.Context, d *definition) (*mirrors.Plan, error) {
 	src, err := s.connect(d)
 	if err != nil {
 		return nil, err
@@ -34,7 +36,7 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 	if err != nil {
 		return nil, err
 	}
-	plan := &operate.MirrorPlan{SourceCluster: clusterID, Topics: []operate.MirrorPlannedTopic{}, MissingRights: []string{}, NotCarried: append([]operate.MirrorOmitted{}, chosen.notCarried...)}
+	plan := &mirrors.Plan{SourceCluster: clusterID, Topics: []mirrors.PlannedTopic{}, MissingRights: []string{}, NotCarried: append([]mirrors.Omitted{}, chosen.notCarried...)}
 	lacks := func(right string, names []string) {
 		if len(names) > 0 {
 			plan.MissingRights = append(plan.MissingRights, right+" "+listed(names))
@@ -81,7 +83,7 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 		denied = append(denied, p.group)
 	}
 	if lacks("Describe on the groups", denied); found.err != nil {
-		plan.NotCarried = append(plan.NotCarried, operate.MirrorOmitted{Kind: "group", Reason: fmt.Sprint("the list of groups may be incomplete: ", found.err)})
+		plan.NotCarried = append(plan.NotCarried, mirrors.Omitted{Kind: "group", Reason: fmt.Sprint("the list of groups may be incomplete: ", found.err)})
 	}
 	hidden, _ := src.findHiddenGroups(ctx, d) // the status has it later
 	hiddenTopics, _ := src.findHiddenTopics(ctx, d)
@@ -98,7 +100,7 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 		}
 	}
 	if d.Quotas {
-		quotas, err := src.cluster.Quotas(ctx)
+		quotas, err := access.ListQuotas(ctx, src.cluster)
 		_, omitted := planQuotas(m, d.name, quotas)
 		if plan.Quotas, plan.NotCarried = len(quotas), append(plan.NotCarried, omitted...); isDenial(err) {
 			plan.MissingRights = append(plan.MissingRights, "DescribeConfigs on the cluster, for quotas")
@@ -112,10 +114,10 @@ func (s *Service) plan(ctx context.Context, d *definition) (*operate.MirrorPlan,
 }
 
 // planTopics adds the topics to a plan, and the room that they need here. If sizes is nil, that is not known.
-func (s *Service) planTopics(plan *operate.MirrorPlan, m *metadata.Image, topics []*sourceTopic, settings map[string]sourceSettings, sizes map[string]int64) {
+func (s *Service) planTopics(plan *mirrors.Plan, m *metadata.Image, topics []*sourceTopic, settings map[string]sourceSettings, sizes map[string]int64) {
 	isTiered := false
 	for _, t := range topics {
-		p := operate.MirrorPlannedTopic{Topic: t.name, Partitions: len(t.partitions), Replicas: min(int(s.replicasFor(m, t)), brokerCount(m)), Bytes: sizes[t.name]}
+		p := mirrors.PlannedTopic{Topic: t.name, Partitions: len(t.partitions), Replicas: min(int(s.replicasFor(m, t)), brokerCount(m)), Bytes: sizes[t.name]}
 		if here := m.Topic(t.name); here != nil { // it has most of the records already
 			p.Replicas = len(here.Partitions[0].Replicas) - len(here.Partitions[0].Removing)
 		} else {
@@ -126,7 +128,7 @@ func (s *Service) planTopics(plan *operate.MirrorPlan, m *metadata.Image, topics
 		}
 		for name, v := range settings[t.name] {
 			if isTiering(name, v.value) && p.Bytes >= 0 {
-				plan.NotCarried = append(plan.NotCarried, operate.MirrorOmitted{Kind: "setting", Name: t.name,
+				plan.NotCarried = append(plan.NotCarried, mirrors.Omitted{Kind: "setting", Name: t.name,
 					Reason: fmt.Sprintf("it is tiered, and the source reports only the size of its local part, %s; all its records need free space on the disks here, unless cluster.tiering.new.topics is true", operate.FormatBytes(p.Bytes))})
 				p.Bytes, isTiered = -1, true
 			}

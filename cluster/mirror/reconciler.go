@@ -10,7 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/base/background"
@@ -44,7 +45,7 @@ const (
 // finding is the result of a task.
 type finding struct {
 	problems   []problem
-	notCarried []operate.MirrorOmitted
+	notCarried []mirrors.Omitted
 	names      []string      // the groups that are followed, or the users that are missing
 	pause      time.Duration // until the next run; it grows with what the task has to read
 }
@@ -277,12 +278,12 @@ func missingUsers(ctx context.Context, m *metadata.Image, s *source) (finding, e
 	f := finding{pause: 30 * time.Second}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	users, err := s.cluster.Users(ctx)
+	users, err := access.Users(ctx, s.cluster)
 	if failure := new(net.OpError); errors.As(err, &failure) && failure.Op == "dial" {
 		return f, err // the last finding stays
 	}
 	if err != nil { // some sources do not have the request, and the list is only a hint
-		f.notCarried = []operate.MirrorOmitted{{Kind: "users", Reason: "the source does not list its users, so those that are missing here are not known: " + err.Error()}}
+		f.notCarried = []mirrors.Omitted{{Kind: "users", Reason: "the source does not list its users, so those that are missing here are not known: " + err.Error()}}
 		if !isDenial(err) {
 			f.pause = 5 * time.Second
 		}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/report/admincall"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -45,13 +45,13 @@ type metadataError struct{ error }
 
 func (e metadataError) Unwrap() error { return e.error }
 
-var clientCall = admincall.Mirror[operate.MirrorRequest, operate.MirrorResponse]()
+var clientCall = admincall.Mirror[mirrors.Request, mirrors.Response]()
 
-// Serve serves an [operate.MirrorRequest] on the controller. Request and response are JSON. An error is one of the
+// Serve serves an [mirrors.Request] on the controller. Request and response are JSON. An error is one of the
 // quorum; the response has all other refusals.
 func (s *Service) Serve(ctx context.Context, request string, by Caller) (string, error) {
-	var q operate.MirrorRequest
-	var response operate.MirrorResponse
+	var q mirrors.Request
+	var response mirrors.Response
 	var err error
 	if len(request) <= maxRequestBytes {
 		q, err = clientCall.Request.Decode(request)
@@ -61,7 +61,7 @@ func (s *Service) Serve(ctx context.Context, request string, by Caller) (string,
 		err = fmt.Errorf("a request about a mirror has at most %d bytes", maxRequestBytes)
 	case err != nil:
 		err = errors.New("the request about a mirror is not valid JSON")
-	case q.Action != operate.MirrorActionStatus && !by.MayAlter:
+	case q.Action != mirrors.ActionStatus && !by.MayAlter:
 		err = errors.New("this request may only ask for the status of mirrors")
 	default:
 		response, err = s.serve(ctx, &q, by)
@@ -70,13 +70,13 @@ func (s *Service) Serve(ctx context.Context, request string, by Caller) (string,
 		return "", failure.error
 	}
 	if err != nil {
-		response = operate.MirrorResponse{Refusal: err.Error()}
+		response = mirrors.Response{Refusal: err.Error()}
 	}
 	return clientCall.Response.Encode(response), nil
 }
 
-func (s *Service) serve(ctx context.Context, q *operate.MirrorRequest, by Caller) (a operate.MirrorResponse, err error) {
-	if q.Action == operate.MirrorActionStatus && q.Name == "" {
+func (s *Service) serve(ctx context.Context, q *mirrors.Request, by Caller) (a mirrors.Response, err error) {
+	if q.Action == mirrors.ActionStatus && q.Name == "" {
 		a.RiskyDefaults = s.allRiskyDefaults(by)
 		if len(s.image().ConfigResources(metadata.ResourceMirror)) == 0 {
 			return a, nil
@@ -86,14 +86,14 @@ func (s *Service) serve(ctx context.Context, q *operate.MirrorRequest, by Caller
 		return a, metadataError{quorum.ErrNotLeader}
 	}
 	s.reconcile()
-	if err := s.checkNotes(s.image(), q.Name); err != nil && q.Action != operate.MirrorActionStatus {
+	if err := s.checkNotes(s.image(), q.Name); err != nil && q.Action != mirrors.ActionStatus {
 		return a, err
 	}
 	switch q.Action {
-	case operate.MirrorActionStatus:
+	case mirrors.ActionStatus:
 		a.Mirrors, err = s.statuses(ctx, q.Name, by)
 		return a, err
-	case operate.MirrorActionCreate:
+	case mirrors.ActionCreate:
 		a.Plan, err = s.create(ctx, q, by)
 		return a, err
 	}
@@ -101,7 +101,7 @@ func (s *Service) serve(ctx context.Context, q *operate.MirrorRequest, by Caller
 	if w == nil || d == nil {
 		return a, s.refuseMissing(q.Name)
 	}
-	if q.Action == operate.MirrorActionVerify {
+	if q.Action == mirrors.ActionVerify {
 		a.Comparisons, err = s.verify(ctx, q)
 		return a, err
 	}
@@ -111,14 +111,14 @@ func (s *Service) serve(ctx context.Context, q *operate.MirrorRequest, by Caller
 	}
 	defer release()
 	switch q.Action {
-	case operate.MirrorActionCutOver, operate.MirrorActionFailOver:
+	case mirrors.ActionCutOver, mirrors.ActionFailOver:
 		a.Switch, err = w.switchTopics(ctx, q, by)
 		return a, err
-	case operate.MirrorActionAlter:
+	case mirrors.ActionAlter:
 		err = s.alter(ctx, q, by)
-	case operate.MirrorActionPause, operate.MirrorActionResume:
-		err = s.setPaused(ctx, q.Name, q.Action == operate.MirrorActionPause, by)
-	case operate.MirrorActionDelete:
+	case mirrors.ActionPause, mirrors.ActionResume:
+		err = s.setPaused(ctx, q.Name, q.Action == mirrors.ActionPause, by)
+	case mirrors.ActionDelete:
 		err = s.delete(ctx, q.Name, by)
 	default:
 		err = fmt.Errorf("this broker does not know the action %q of mirrors: upgrade it", q.Action)
@@ -184,7 +184,7 @@ func (s *Service) awaitBrokers(ctx context.Context, mirror string) {
 	_, _ = s.callBrokers(ctx, m, calls) // the others are fenced soon
 }
 
-func (s *Service) statuses(ctx context.Context, only string, by Caller) ([]operate.Mirror, error) {
+func (s *Service) statuses(ctx context.Context, only string, by Caller) ([]mirrors.Mirror, error) {
 	names := s.image().ConfigResources(metadata.ResourceMirror)
 	if only != "" {
 		names = []string{only}
@@ -197,7 +197,7 @@ func (s *Service) statuses(ctx context.Context, only string, by Caller) ([]opera
 		defer mu.Unlock()
 		return mayDescribe(t, name)
 	}
-	list, found := make([]operate.Mirror, len(names)), make([]bool, len(names))
+	list, found := make([]mirrors.Mirror, len(names)), make([]bool, len(names))
 	var running sync.WaitGroup
 	for i, name := range names {
 		if w := s.steward(name); w != nil {
@@ -208,15 +208,15 @@ func (s *Service) statuses(ctx context.Context, only string, by Caller) ([]opera
 	if i := slices.Index(found, false); i >= 0 && (only != "" || readDefinition(s.image(), names[i]) != nil) {
 		return nil, s.refuseMissing(names[i])
 	}
-	return slices.DeleteFunc(list, func(m operate.Mirror) bool { return m.Name == "" }), nil
+	return slices.DeleteFunc(list, func(m mirrors.Mirror) bool { return m.Name == "" }), nil
 }
 
 // create creates a mirror, and its first topics.
-func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Caller) (*operate.MirrorPlan, error) {
+func (s *Service) create(ctx context.Context, q *mirrors.Request, by Caller) (*mirrors.Plan, error) {
 	if q.Options == nil || q.ID == "" || len(q.ID) > maxNameBytes {
 		return nil, errors.New("the request lacks its id, or the options of the mirror")
 	}
-	d := &definition{name: q.Name, MirrorOptions: *q.Options, Request: q.ID, SkipsVendors: true}
+	d := &definition{name: q.Name, Options: *q.Options, Request: q.ID, SkipsVendors: true}
 	check := func(m *metadata.Image) error {
 		switch old := readDefinition(m, q.Name); {
 		case old != nil && old.Request != q.ID:
@@ -248,7 +248,7 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 		plan.Schemas, err = s.trySchemas(ctx, d)
 	}
 	if err == nil && d.Reverse && len(plan.Topics) == 0 {
-		if i := slices.IndexFunc(plan.NotCarried, func(o operate.MirrorOmitted) bool { return o.Kind == "topic" && o.Name != "" }); i >= 0 && !q.DryRun {
+		if i := slices.IndexFunc(plan.NotCarried, func(o mirrors.Omitted) bool { return o.Kind == "topic" && o.Name != "" }); i >= 0 && !q.DryRun {
 			return nil, fmt.Errorf("no topic can be reversed. For %s: %s", plan.NotCarried[i].Name, plan.NotCarried[i].Reason)
 		}
 	}
@@ -288,12 +288,12 @@ func (s *Service) create(ctx context.Context, q *operate.MirrorRequest, by Calle
 }
 
 // alter replaces the options of a mirror, and perhaps its login. It tries new addresses and a new login first.
-func (s *Service) alter(ctx context.Context, q *operate.MirrorRequest, by Caller) error {
+func (s *Service) alter(ctx context.Context, q *mirrors.Request, by Caller) error {
 	edit := func(_ *metadata.Image, d *definition) (_ []metadata.Record, err error) {
 		switch {
 		case q.Options == nil:
 			return nil, errors.New("the request lacks the options of the mirror")
-		case d.Ended != "" && q.Options.Summary() != d.MirrorOptions.Summary():
+		case d.Ended != "" && q.Options.Summary() != d.Options.Summary():
 			return nil, fmt.Errorf("mirror %s copies nothing any more, since all its topics are writable: only its addresses and login can change. Create another mirror for further topics", d.name)
 		case q.Login != nil:
 			if d.login, err = sealLogin(s.opts.Secrets, d.name, q.Login); err != nil {
@@ -302,7 +302,7 @@ func (s *Service) alter(ctx context.Context, q *operate.MirrorRequest, by Caller
 		case d.login != "" && slices.ContainsFunc(q.Options.Servers, func(address string) bool { return !slices.Contains(d.Servers, address) }):
 			return nil, errors.New("the stored login is not sent to another address: give it again with --from-config")
 		}
-		d.MirrorOptions = *q.Options
+		d.Options = *q.Options
 		return nil, cmp.Or(d.check(), d.checkRegistry(s.image()))
 	}
 	d := readDefinition(s.image(), q.Name)
@@ -379,7 +379,7 @@ func theGroups(names []string, one, several string) string {
 }
 
 // chooseTopics returns the topics of a mirror that a request names, or all if it names none, sorted by name.
-func chooseTopics(m *metadata.Image, q *operate.MirrorRequest) (topics []topic, err error) {
+func chooseTopics(m *metadata.Image, q *mirrors.Request) (topics []topic, err error) {
 	if len(q.Topics) == 0 {
 		return topicsOf(m, q.Name), nil
 	}
@@ -394,7 +394,7 @@ func chooseTopics(m *metadata.Image, q *operate.MirrorRequest) (topics []topic, 
 }
 
 // verify begins or continues a comparison of topics with their source.
-func (s *Service) verify(ctx context.Context, q *operate.MirrorRequest) (list []operate.MirrorComparison, _ error) {
+func (s *Service) verify(ctx context.Context, q *mirrors.Request) (list []mirrors.Comparison, _ error) {
 	m := s.image()
 	topics, err := chooseTopics(m, q)
 	if err != nil {
@@ -402,7 +402,7 @@ func (s *Service) verify(ctx context.Context, q *operate.MirrorRequest) (list []
 	}
 	statuses := s.askLeaders(ctx, m, call{Kind: callCompare, Mirror: q.Name, Comparison: q.ID}, topics)
 	for _, t := range topics {
-		out := operate.MirrorComparison{Topic: t.Name, Differences: []operate.MirrorPartitionProblem{}}
+		out := mirrors.Comparison{Topic: t.Name, Differences: []mirrors.PartitionProblem{}}
 		for i := range t.Partitions {
 			c := comparison{IsDone: true, Failure: "its leader here is missing, or does not answer"}
 			if p := statuses.of(t.Name, i); p != nil {
@@ -412,7 +412,7 @@ func (s *Service) verify(ctx context.Context, q *operate.MirrorRequest) (list []
 				out.Pending++
 			}
 			if c.Difference+c.Failure != "" {
-				out.Differences = append(out.Differences, operate.MirrorPartitionProblem{Partition: int32(i), IsStopped: c.Difference != "", Reason: c.Difference + c.Failure})
+				out.Differences = append(out.Differences, mirrors.PartitionProblem{Partition: int32(i), IsStopped: c.Difference != "", Reason: c.Difference + c.Failure})
 			}
 		}
 		list = append(list, out)

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 	"github.com/kraftgo/kraftgo/wire"
@@ -107,11 +107,11 @@ func (s *source) readers(ctx context.Context, found *sourceGroups, topics []topi
 	var running errgroup.Group
 	running.SetLimit(maxDescriptions)
 	for _, g := range found.groups {
-		if !hasMembers(g) || g.Type == operate.ClassicGroup && g.Protocol != "consumer" {
+		if !hasMembers(g) || g.Type == groups.ClassicGroup && g.Protocol != "consumer" {
 			continue
 		}
 		running.Go(func() error {
-			described, err := s.cluster.DescribeMembers(ctx, g)
+			described, err := groups.DescribeMembers(ctx, s.cluster, g)
 			isAssigned, isReading := false, false
 			for _, m := range described.Members {
 				isAssigned = isAssigned || len(m.Assignment) > 0

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -86,7 +86,7 @@ func (s *Service) connectRegistry(d *definition) (*subjects.Client, error) {
 }
 
 // trySchemas returns what the registry of a definition has, or an error if it cannot be copied. Of a large one it tries only a part.
-func (s *Service) trySchemas(ctx context.Context, d *definition) (*operate.MirrorSchemas, error) {
+func (s *Service) trySchemas(ctx context.Context, d *definition) (*mirrors.Schemas, error) {
 	if !d.copiesSchemas() {
 		return nil, nil
 	}
@@ -103,12 +103,12 @@ func (s *Service) trySchemas(ctx context.Context, d *definition) (*operate.Mirro
 	defer cancel()
 	report, err := s.opts.Registry.Client().Copy(bounded, from, subjects.CopyOptions{DryRun: true})
 	if bounded.Err() != nil {
-		return &operate.MirrorSchemas{Subjects: len(names), Versions: -1}, ctx.Err()
+		return &mirrors.Schemas{Subjects: len(names), Versions: -1}, ctx.Err()
 	}
 	if err = errors.Join(err, report.Err()); err != nil {
 		return nil, fmt.Errorf("the source's schema registry: %w", err)
 	}
-	return &operate.MirrorSchemas{Subjects: report.Subjects, Versions: report.Versions}, nil
+	return &mirrors.Schemas{Subjects: report.Subjects, Versions: report.Versions}, nil
 }
 
 // schemaCopy copies the source's registry for a steward. It has a goroutine of its own, since a pass can take minutes.
@@ -197,14 +197,14 @@ func (c *schemaCopy) restart() {
 }
 
 // describe adds the state of the copy to the status of a mirror.
-func (c *schemaCopy) describe(d *definition, out *operate.Mirror) {
+func (c *schemaCopy) describe(d *definition, out *mirrors.Mirror) {
 	if !d.copiesSchemas() {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if good := &c.lastGood; good.source == d.registryKey() {
-		out.Schemas = &operate.MirrorSchemas{Subjects: good.report.Subjects, Versions: good.report.Versions, CopiedAt: good.began.UTC()}
+		out.Schemas = &mirrors.Schemas{Subjects: good.report.Subjects, Versions: good.report.Versions, CopiedAt: good.began.UTC()}
 	}
 	if text := c.trouble.lasting(); text != "" && !d.IsPaused {
 		out.Problems = append(out.Problems, text)
@@ -258,7 +258,7 @@ func (a *attempt) hasSeenSchemas(report subjects.CopyReport) bool {
 
 // warnOfOldSchemas says in a failover from when on schemas may be missing.
 func (a *attempt) warnOfOldSchemas() {
-	var status operate.Mirror
+	var status mirrors.Mirror
 	if a.schemas.describe(a.definition, &status); status.Schemas != nil {
 		a.warn("schemas that the source's registry has got after %s are missing here; 'kraftgo schema import' adds them if it answers again", status.Schemas.CopiedAt.Format(time.DateTime+" UTC"))
 	} else if a.definition.copiesSchemas() {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -102,9 +103,9 @@ func (s *source) settings(ctx context.Context, topics []string) (all map[string]
 }
 
 // settingsFor returns all settings that a topic must have here, and the reasons for those that differ from the source.
-func (s *Service) settingsFor(m *metadata.Image, d *definition, topic string, theirs sourceSettings, mayDeleteMore bool) (values map[string]string, omitted []operate.MirrorOmitted) {
+func (s *Service) settingsFor(m *metadata.Image, d *definition, topic string, theirs sourceSettings, mayDeleteMore bool) (values map[string]string, omitted []mirrors.Omitted) {
 	omit := func(format string, args ...any) {
-		omitted = append(omitted, operate.MirrorOmitted{Kind: "setting", Name: topic, Reason: fmt.Sprintf(format, args...)})
+		omitted = append(omitted, mirrors.Omitted{Kind: "setting", Name: topic, Reason: fmt.Sprintf(format, args...)})
 	}
 	byDefault := func(name string) string { return s.opts.Settings.TopicText(m, "", name) }
 	present := m.Config(metadata.Resource{Type: metadata.ResourceTopic, Name: topic})
@@ -234,7 +235,7 @@ func (w *reconciler) followSettings(ctx context.Context, d *definition, src *sou
 				more = append(more, setValues(m, noteResource(name), map[string]string{auditKey: listText(all)})...)
 			}
 			if records, changed = append(records, more...), append(changed, name); refusal != nil {
-				f.notCarried = append(f.notCarried, operate.MirrorOmitted{Kind: "setting", Name: name, Reason: refusal.Message})
+				f.notCarried = append(f.notCarried, mirrors.Omitted{Kind: "setting", Name: name, Reason: refusal.Message})
 			}
 		}
 		return append(records, control.AdaptToSettings(m, records)...)

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -66,7 +66,7 @@ func (out *sourceGroups) addShareGroup(g *kmsg.DescribeShareGroupOffsetsResponse
 	}
 	if len(unstarted) > 0 {
 		out.unstarted = append(out.unstarted, g.GroupID)
-		out.notCarried = append(out.notCarried, operate.MirrorOmitted{Kind: "group", Name: g.GroupID,
+		out.notCarried = append(out.notCarried, mirrors.Omitted{Kind: "group", Name: g.GroupID,
 			Reason: fmt.Sprintf("the source has stored no start offset for %s; unless you reset the group here, its share.auto.offset.reset decides", listed(unstarted))})
 	}
 }
@@ -83,7 +83,7 @@ func (a *attempt) findRepeatedRecords(s *sample) {
 	}
 	for _, group := range slices.Sorted(maps.Keys(ranges)) {
 		slices.Sort(ranges[group])
-		a.repeated = append(a.repeated, operate.MirrorOmitted{Kind: "group", Name: group,
+		a.repeated = append(a.repeated, mirrors.Omitted{Kind: "group", Name: group,
 			Reason: fmt.Sprintf("it gets the offsets %s here, also those that it has finished at the source; if it has finished all, reset it here with 'kraftgo group reset' after the cut-over, before any producer writes here", listed(ranges[group]))})
 	}
 }

@@ -13,18 +13,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
 // sourceGroups has the groups of a source that a mirror follows.
 type sourceGroups struct {
-	groups     []operate.Group // sorted by name, without Members
+	groups     []groups.Group // sorted by name, without Members
 	positions  map[groupPartition]position
 	unstable   map[string]bool // groups with offsets in an open transaction
 	unstarted  []string        // share groups that have no start offset in a partition of theirs
 	problems   []problem
-	notCarried []operate.MirrorOmitted
+	notCarried []mirrors.Omitted
 	err        error // why groups or offsets may be missing
 }
 
@@ -69,15 +70,15 @@ func (s *source) groups(ctx context.Context, d *definition, wanted func(topic st
 			if !matches(g.Group) {
 				continue
 			}
-			kind := cmp.Or(operate.GroupType(strings.ToLower(g.GroupType)), operate.ClassicGroup)
-			if out.groups = append(out.groups, operate.Group{Group: g.Group, Type: kind, State: g.GroupState, Protocol: g.ProtocolType}); kind == operate.ShareGroup {
+			kind := cmp.Or(groups.GroupType(strings.ToLower(g.GroupType)), groups.ClassicGroup)
+			if out.groups = append(out.groups, groups.Group{Group: g.Group, Type: kind, State: g.GroupState, Protocol: g.ProtocolType}); kind == groups.ShareGroup {
 				shareGroups = append(shareGroups, g.Group)
 			} else {
 				names = append(names, g.Group)
 			}
 		}
 	}
-	slices.SortFunc(out.groups, func(a, b operate.Group) int { return strings.Compare(a.Group, b.Group) })
+	slices.SortFunc(out.groups, func(a, b groups.Group) int { return strings.Compare(a.Group, b.Group) })
 	out.findOtherUsers(s.hasStreamsGroups())
 	// A group is not listed if its coordinator is down, or without a right. Some services list none without members.
 	named, _ := d.namedGroups()
@@ -142,15 +143,15 @@ func (s *source) groups(ctx context.Context, d *definition, wanted func(topic st
 }
 
 func (g *sourceGroups) isListed(name string) bool {
-	_, ok := slices.BinarySearchFunc(g.groups, name, func(g operate.Group, name string) int { return strings.Compare(g.Group, name) })
+	_, ok := slices.BinarySearchFunc(g.groups, name, func(g groups.Group, name string) int { return strings.Compare(g.Group, name) })
 	return ok
 }
 
 func (g *sourceGroups) omit(group, reason string) {
-	g.notCarried = append(g.notCarried, operate.MirrorOmitted{Kind: "group", Name: group, Reason: reason})
+	g.notCarried = append(g.notCarried, mirrors.Omitted{Kind: "group", Name: group, Reason: reason})
 }
 
-func hasMembers(g operate.Group) bool {
+func hasMembers(g groups.Group) bool {
 	return !strings.EqualFold(g.State, "empty") && !strings.EqualFold(g.State, "dead")
 }
 
@@ -158,7 +159,7 @@ func hasMembers(g operate.Group) bool {
 func (g *sourceGroups) findOtherUsers(hasStreamsGroups bool) {
 	for _, group := range g.groups {
 		switch {
-		case group.Type == operate.StreamsGroup && !hasStreamsGroups:
+		case group.Type == groups.StreamsGroup && !hasStreamsGroups:
 			g.omit(group.Group, "it is a streams group, and the feature streams.version is 0 here; its offsets are copied, and its application needs group.protocol=classic")
 		case group.Protocol == "connect" && hasMembers(group):
 			g.omit(group.Group, "workers of Kafka Connect run at the source, and write there too rarely to be noticed; stop them before the cut-over")
@@ -169,7 +170,7 @@ func (g *sourceGroups) findOtherUsers(hasStreamsGroups bool) {
 }
 
 // findHiddenGroups asks for a group that nobody has. If the source refuses that, it may have groups that it does not list.
-func (s *source) findHiddenGroups(ctx context.Context, d *definition) ([]operate.MirrorOmitted, error) {
+func (s *source) findHiddenGroups(ctx context.Context, d *definition) ([]mirrors.Omitted, error) {
 	if _, isAll := d.namedGroups(); isAll {
 		return nil, nil
 	}
@@ -183,6 +184,6 @@ func (s *source) findHiddenGroups(ctx context.Context, d *definition) ([]operate
 	if err != nil || len(response.Groups) == 0 || response.Groups[0].ErrorCode != kerr.GroupAuthorizationFailed.Code {
 		return nil, sourceError("check the permission to describe groups", err)
 	}
-	return []operate.MirrorOmitted{{Kind: "group", Reason: "the mirror's user lacks Describe on some or all groups, so the source may have some that it does not list, and that get no offsets here; " +
+	return []mirrors.Omitted{{Kind: "group", Reason: "the mirror's user lacks Describe on some or all groups, so the source may have some that it does not list, and that get no offsets here; " +
 		"grant Describe on all groups, or name those that matter with --groups 'a|b'"}}, nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin/metrics"
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -78,20 +78,20 @@ func (w *reconciler) sourceEnds(ctx context.Context, d *definition, topics []top
 }
 
 // status returns the status of the mirror, without what the caller may not describe.
-func (w *reconciler) status(ctx context.Context, by Caller) (operate.Mirror, bool) {
+func (w *reconciler) status(ctx context.Context, by Caller) (mirrors.Mirror, bool) {
 	m := w.service.image()
 	d := w.service.workingDefinition(m, w.name)
 	if d == nil {
-		return operate.Mirror{}, false
+		return mirrors.Mirror{}, false
 	}
-	out := operate.Mirror{Name: w.name, MirrorOptions: d.MirrorOptions, State: cmp.Or(d.Ended, operate.MirrorFollowing), SourceCluster: d.SourceCluster, TopicStates: []operate.MirrorTopic{}, Problems: []string{}}
+	out := mirrors.Mirror{Name: w.name, Options: d.Options, State: cmp.Or(d.Ended, mirrors.StateFollowing), SourceCluster: d.SourceCluster, TopicStates: []mirrors.Topic{}, Problems: []string{}}
 	if d.IsPaused && d.Ended == "" {
-		out.State = operate.MirrorPaused
+		out.State = mirrors.StatePaused
 	}
 	if d.unreadable != nil {
 		// The error may name a topic that the caller may not describe.
 		out.Problems = append(out.Problems, "one of its notes in the metadata cannot be read; see 'kraftgo cluster health'")
-		out.NotCarried, out.MissingUsers = []operate.MirrorOmitted{}, []string{}
+		out.NotCarried, out.MissingUsers = []mirrors.Omitted{}, []string{}
 		return out, true
 	}
 	topics := topicsOf(m, w.name)
@@ -115,8 +115,8 @@ func (w *reconciler) status(ctx context.Context, by Caller) (operate.Mirror, boo
 	statuses := w.service.askLeaders(ctx, m, call{Kind: callStatus, Mirror: w.name}, slices.DeleteFunc(slices.Clone(topics), topic.isWritable))
 	for _, t := range topics {
 		state := describeTopic(t, statuses, ends)
-		if state.LateRecords = late[t.Name]; state.State == operate.MirrorFollowing && d.IsPaused {
-			state.State = operate.MirrorPaused
+		if state.LateRecords = late[t.Name]; state.State == mirrors.StateFollowing && d.IsPaused {
+			state.State = mirrors.StatePaused
 		}
 		out.TopicStates = append(out.TopicStates, state)
 	}
@@ -127,11 +127,11 @@ func (w *reconciler) status(ctx context.Context, by Caller) (operate.Mirror, boo
 	defer w.mu.Unlock()
 	for t := range taskCount {
 		// If the source is out of reach, all tasks fail. The first says why.
-		if text := w.troubles[t].lasting(); text != "" && out.State == operate.MirrorFollowing && (t == topicsTask || w.troubles[topicsTask].reason == "") {
+		if text := w.troubles[t].lasting(); text != "" && out.State == mirrors.StateFollowing && (t == topicsTask || w.troubles[topicsTask].reason == "") {
 			out.Problems = append(out.Problems, text)
 		}
 		for _, p := range w.findings[t].problems {
-			if out.State == operate.MirrorFollowing && (p.topic == "" || by.MayDescribe(auth.Topic, p.topic)) && (p.group == "" || by.MayDescribe(auth.Group, p.group)) {
+			if out.State == mirrors.StateFollowing && (p.topic == "" || by.MayDescribe(auth.Topic, p.topic)) && (p.group == "" || by.MayDescribe(auth.Group, p.group)) {
 				out.Problems = append(out.Problems, p.text)
 			}
 		}
@@ -142,8 +142,8 @@ func (w *reconciler) status(ctx context.Context, by Caller) (operate.Mirror, boo
 }
 
 // omittedLocked returns what the tasks have found to be missing here.
-func (w *reconciler) omittedLocked(m *metadata.Image, by Caller) (notCarried []operate.MirrorOmitted, users []string) {
-	notCarried, users = []operate.MirrorOmitted{}, []string{}
+func (w *reconciler) omittedLocked(m *metadata.Image, by Caller) (notCarried []mirrors.Omitted, users []string) {
+	notCarried, users = []mirrors.Omitted{}, []string{}
 	for _, f := range w.findings {
 		for _, o := range f.notCarried {
 			switch {
@@ -164,17 +164,17 @@ func (w *reconciler) omittedLocked(m *metadata.Image, by Caller) (notCarried []o
 }
 
 // describeTopic returns the status of a topic from those of its partitions, and the ends of the source.
-func describeTopic(t topic, statuses leaderStatuses, ends map[wire.TopicPartition]wire.Offset) operate.MirrorTopic {
-	out := operate.MirrorTopic{Topic: t.Name, State: operate.MirrorFollowing, Partitions: len(t.Partitions), Problems: []operate.MirrorPartitionProblem{}, SourceID: t.note[sourceIDKey]}
+func describeTopic(t topic, statuses leaderStatuses, ends map[wire.TopicPartition]wire.Offset) mirrors.Topic {
+	out := mirrors.Topic{Topic: t.Name, State: mirrors.StateFollowing, Partitions: len(t.Partitions), Problems: []mirrors.PartitionProblem{}, SourceID: t.note[sourceIDKey]}
 	if t.isWritable() {
-		out.State, out.Ends, out.Aborted = operate.MirrorState(t.note[control.MirrorWritableKey]), readList[int64](t, endsKey), readList[operate.MirrorTransaction](t, abortedKey)
+		out.State, out.Ends, out.Aborted = mirrors.State(t.note[control.MirrorWritableKey]), readList[int64](t, endsKey), readList[mirrors.Transaction](t, abortedKey)
 		return out
 	}
 	for i := range t.Partitions {
 		end, hasEnd := ends[wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}]
 		p := statuses.of(t.Name, i)
 		if p == nil {
-			out.Problems = append(out.Problems, operate.MirrorPartitionProblem{Partition: int32(i), Reason: "its leader here is missing, or does not answer"})
+			out.Problems = append(out.Problems, mirrors.PartitionProblem{Partition: int32(i), Reason: "its leader here is missing, or does not answer"})
 			continue
 		}
 		behind := int64(max(end, p.SourceEnd, p.Watermark) - p.Watermark)
@@ -183,13 +183,13 @@ func describeTopic(t topic, statuses leaderStatuses, ends map[wire.TopicPartitio
 			out.MillisBehind = max(out.MillisBehind, p.MillisBehind)
 		}
 		if p.Problem != "" {
-			out.Problems = append(out.Problems, operate.MirrorPartitionProblem{Partition: int32(i), IsStopped: p.IsStopped, Reason: p.Problem})
+			out.Problems = append(out.Problems, mirrors.PartitionProblem{Partition: int32(i), IsStopped: p.IsStopped, Reason: p.Problem})
 		}
 		if p.IsStopped {
-			out.State = operate.MirrorStopped
+			out.State = mirrors.StateStopped
 		}
 	}
-	slices.SortStableFunc(out.Problems, func(a, b operate.MirrorPartitionProblem) int {
+	slices.SortStableFunc(out.Problems, func(a, b mirrors.PartitionProblem) int {
 		if a.IsStopped == b.IsStopped {
 			return 0
 		} else if a.IsStopped {
@@ -198,7 +198,7 @@ func describeTopic(t topic, statuses leaderStatuses, ends map[wire.TopicPartitio
 		return 1
 	})
 	if out.Problems = out.Problems[:min(len(out.Problems), maxListed)]; !t.isFollowing() {
-		out.State = operate.MirrorSwitching
+		out.State = mirrors.StateSwitching
 	}
 	return out
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
@@ -27,24 +27,24 @@ const (
 type attempt struct {
 	*reconciler
 	ctx        context.Context
-	request    *operate.MirrorRequest
+	request    *mirrors.Request
 	by         Caller
 	definition *definition
 	topics     []topic // that are to become writable, sorted by name
-	result     operate.MirrorSwitch
-	expired    []operate.MirrorOmitted // see checkStarts
-	ownGroups  []operate.MirrorOmitted
-	repeated   []operate.MirrorOmitted // see findRepeatedRecords
-	inUse      int                     // how many of the refusals are from refuseInUse
+	result     mirrors.Switch
+	expired    []mirrors.Omitted // see checkStarts
+	ownGroups  []mirrors.Omitted
+	repeated   []mirrors.Omitted // see findRepeatedRecords
+	inUse      int               // how many of the refusals are from refuseInUse
 	err        error
 
 	hasRefusedDefaults bool // so they need no warning
 }
 
 // switchTopics serves a request for a cut-over or failover. The caller has the turn.
-func (w *reconciler) switchTopics(ctx context.Context, q *operate.MirrorRequest, by Caller) (*operate.MirrorSwitch, error) {
+func (w *reconciler) switchTopics(ctx context.Context, q *mirrors.Request, by Caller) (*mirrors.Switch, error) {
 	a := &attempt{reconciler: w, ctx: ctx, request: q, by: by, definition: readDefinition(w.service.image(), w.name)}
-	a.result = operate.MirrorSwitch{Refusals: []string{}, Waiting: []string{}, Topics: []operate.MirrorTopic{}, Groups: []string{}}
+	a.result = mirrors.Switch{Refusals: []string{}, Waiting: []string{}, Topics: []mirrors.Topic{}, Groups: []string{}}
 	if a.definition == nil {
 		return nil, w.service.refuseMissing(w.name)
 	}
@@ -52,7 +52,7 @@ func (w *reconciler) switchTopics(ctx context.Context, q *operate.MirrorRequest,
 		return nil, fmt.Errorf("the quiet time is %s: want at most %s", q.Quiet, maxQuiet)
 	}
 	isDone := a.chooseTopics() && len(a.topics) == 0 && (len(q.Topics) > 0 || a.definition.Ended != "")
-	if !isDone && a.err == nil && q.Action == operate.MirrorActionCutOver {
+	if !isDone && a.err == nil && q.Action == mirrors.ActionCutOver {
 		isDone = a.cutOver()
 	} else if !isDone && a.err == nil {
 		isDone = a.failOver()
@@ -173,7 +173,7 @@ func (a *attempt) cutOver() bool {
 	// The source may get a record at any time. So the last check is made when nothing is copied any more.
 	if a.freeze() && a.isComplete(callSettle, &last) {
 		again, err := src.sample(a.ctx, d, a.topics, &a.offsets)
-		if a.check(err) && a.isQuiet(&again, &last) && a.hasAllPartitions(&again) && a.hasAllTopics(src) && (!isTrial || a.copyLastOffsets(&last, false)) && a.makeWritable(operate.MirrorCutOver, func(t topic) map[string]string {
+		if a.check(err) && a.isQuiet(&again, &last) && a.hasAllPartitions(&again) && a.hasAllTopics(src) && (!isTrial || a.copyLastOffsets(&last, false)) && a.makeWritable(mirrors.StateCutOver, func(t topic) map[string]string {
 			ends := make([]wire.Offset, len(t.Partitions))
 			for i := range ends {
 				ends[i] = last.ends[wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}]
@@ -239,7 +239,7 @@ func (a *attempt) checkStarts(s *sample, statuses leaderStatuses) {
 	a.expired = nil
 	for _, name := range slices.SortedFunc(maps.Keys(s.starts), func(x, y wire.TopicPartition) int { return cmp.Compare(x.String(), y.String()) }) {
 		if p := statuses.partitions[name]; p != nil && p.Start > s.starts[name] {
-			a.expired = append(a.expired, operate.MirrorOmitted{Kind: "topic", Name: name.Topic, Reason: fmt.Sprintf("retention has deleted the offsets %d to %d of partition %d here, which the source still has", s.starts[name], p.Start-1, name.Partition)})
+			a.expired = append(a.expired, mirrors.Omitted{Kind: "topic", Name: name.Topic, Reason: fmt.Sprintf("retention has deleted the offsets %d to %d of partition %d here, which the source still has", s.starts[name], p.Start-1, name.Partition)})
 		}
 	}
 	for at, o := range s.positions {
@@ -372,7 +372,7 @@ func (a *attempt) findOwnGroups(s *sample) bool {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(own)) {
-		a.ownGroups = append(a.ownGroups, operate.MirrorOmitted{Kind: "group", Name: name, Reason: fmt.Sprintf("it goes on at its offset here in %s, for which none was found at the source; delete the group here if it is to start over", own[name])})
+		a.ownGroups = append(a.ownGroups, mirrors.Omitted{Kind: "group", Name: name, Reason: fmt.Sprintf("it goes on at its offset here in %s, for which none was found at the source; delete the group here if it is to start over", own[name])})
 	}
 	return a.check(err)
 }
@@ -437,7 +437,7 @@ func thawRecords(m *metadata.Image, topics []topic) (records []metadata.Record) 
 }
 
 // makeWritable ends the mirroring of the frozen topics. more returns further values for the note of each.
-func (a *attempt) makeWritable(state operate.MirrorState, more func(topic) map[string]string) bool {
+func (a *attempt) makeWritable(state mirrors.State, more func(topic) map[string]string) bool {
 	isDone := a.commit(func(m *metadata.Image, t topic) (records []metadata.Record, _ error) {
 		if t.isFollowing() {
 			return nil, errChanged

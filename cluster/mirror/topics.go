@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
@@ -27,7 +27,7 @@ type selection struct {
 	fresh      []*sourceTopic // to be created here
 	returning  []*sourceTopic // that exist here, and that a reversed mirror continues
 	incomplete []*sourceTopic // that the source reports with an error, or without partitions
-	notCarried []operate.MirrorOmitted
+	notCarried []mirrors.Omitted
 }
 
 // selectTopics decides what becomes of the source's topics. They are sorted by name in the result.
@@ -64,18 +64,18 @@ func (s *Service) selectTopics(ctx context.Context, m *metadata.Image, d *defini
 }
 
 func (s *selection) omit(topic, reason string) {
-	s.notCarried = append(s.notCarried, operate.MirrorOmitted{Kind: "topic", Name: topic, Reason: reason})
+	s.notCarried = append(s.notCarried, mirrors.Omitted{Kind: "topic", Name: topic, Reason: reason})
 }
 
 // selectReturning finds the topics that the source has taken over from this cluster, and that have not changed
 // here since.
 func (s *Service) selectReturning(ctx context.Context, m *metadata.Image, d *definition, src *source, existing []*sourceTopic, out *selection) error {
-	mirrors, err := src.cluster.Mirrors(ctx)
+	listed, err := mirrors.List(ctx, src.cluster)
 	if err != nil {
 		return fmt.Errorf("--reverse needs the status of the source's mirrors: %w", err)
 	}
-	taken := map[string]operate.MirrorTopic{}
-	for _, mirror := range mirrors {
+	taken := map[string]mirrors.Topic{}
+	for _, mirror := range listed {
 		for _, t := range mirror.TopicStates {
 			if mirror.SourceCluster == m.ClusterID() {
 				taken[t.Topic] = t
@@ -87,7 +87,7 @@ func (s *Service) selectReturning(ctx context.Context, m *metadata.Image, d *def
 		switch here, there := m.Topic(t.name), taken[t.name]; {
 		case there.SourceID != here.ID.String() || !there.State.IsWritable():
 			out.omit(t.name, "a topic with this name exists here, and the source has no mirror that has taken it over")
-		case there.State != operate.MirrorCutOver:
+		case there.State != mirrors.StateCutOver:
 			out.omit(t.name, "the source has taken it over in a failover, so it may have other records than here; save what you need, and delete it here")
 		default:
 			topics = append(topics, topic{Topic: here})

@@ -3,7 +3,6 @@ package operate
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -28,7 +27,7 @@ type Balancer struct {
 // String returns the status as a sentence.
 func (b Balancer) String() string {
 	const most = 3
-	text := b.activity()
+	text := b.Activity()
 	if control.BalancerState(b.State) == control.BalancerOff {
 		return text
 	}
@@ -41,7 +40,8 @@ func (b Balancer) String() string {
 	return text
 }
 
-func (b Balancer) activity() string {
+// Activity says in words what the balancer is doing.
+func (b Balancer) Activity() string {
 	work := fmt.Sprintf("%s with %s to copy", plural.Count(b.Moves, "partition"), FormatBytes(b.Bytes))
 	switch state := control.BalancerState(b.State); {
 	case state == control.BalancerBalanced:
@@ -57,7 +57,7 @@ func (b Balancer) activity() string {
 // Balancer requests the status of the balancer. The result is nil if the cluster reports none: its
 // controller runs Apache Kafka or an older kraftgo, or is being elected.
 func (c *Client) Balancer(ctx context.Context) (*Balancer, error) {
-	_, status, err := listMoves(ctx, c.kafka)
+	_, status, err := ListMoves(ctx, c.Kafka)
 	return status, err
 }
 
@@ -72,23 +72,4 @@ func readBalancer(response *kmsg.ListPartitionReassignmentsResponse) *Balancer {
 		status.Uneven = []string{}
 	}
 	return status
-}
-
-// EnableBalancer turns the balancer on or off for all brokers. Moves that are under way go on.
-func (c *Client) EnableBalancer(ctx context.Context, on bool) error {
-	return c.ChangeSettings(ctx, Resource{Type: kmsg.ConfigResourceTypeBroker}, []SettingChange{{Name: "cluster.balance.enable", Value: new(strconv.FormatBool(on))}})
-}
-
-// notes returns what the health of the cluster says about the balancer, which may be nil.
-func (b *Balancer) notes() (out []Problem) {
-	if b == nil {
-		return nil
-	}
-	if control.BalancerState(b.State) == control.BalancerMoving || b.Bytes >= 1<<20 { // a plan for a few leaders is not worth a note
-		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: b.activity(), Next: "nothing is to be done; 'kraftgo cluster balance pause' stops it"})
-	}
-	for _, text := range b.Problems {
-		out = append(out, Problem{Kind: Balancing, Severity: Note, Broker: NoBroker, Text: text, Next: "add a broker or a disk, or delete records with 'kraftgo topic trim' or a shorter retention.ms. " + tieredTopicAdvice})
-	}
-	return out
 }

@@ -65,7 +65,8 @@ type Broker struct {
 // Address returns the broker's address as clients dial it, HOST:PORT.
 func (b *Broker) Address() string { return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) }
 
-func (b *Broker) isAlive() bool { return b.State == StateAlive }
+// IsAlive reports whether the controller counts the broker as running.
+func (b *Broker) IsAlive() bool { return b.State == StateAlive }
 
 // Survey is what the brokers and the metadata quorum report about a cluster.
 type Survey struct {
@@ -77,16 +78,16 @@ type Survey struct {
 	ListsFenced bool
 
 	// HiddenTopics are topics that exist and that this client is not allowed to describe. Only
-	// [Client.Health] looks for them.
+	// health.Get looks for them.
 	HiddenTopics []string
 	// MinInSync has min.insync.replicas of the topics that have replicas which are not in sync.
-	// Only [Client.Health] requests it.
+	// Only health.Get requests it.
 	MinInSync map[string]int
 	// UnprotectedTopics are the compacted topics whose protection a finalize of the upgrade would
-	// complete. Only [Client.Health] looks for them.
+	// complete. Only health.Get looks for them.
 	UnprotectedTopics []string
 	// ProtectiveSettings has, by broker, the settings that protect records and clients. Only
-	// [Client.Health] requests them.
+	// health.Get requests them.
 	ProtectiveSettings map[int32]map[string]string
 	// Features has the features that are supported by the brokers that answered. The other brokers
 	// are in Features.Unresponsive.
@@ -97,10 +98,10 @@ type Survey struct {
 	// support the request.
 	QuorumErr error
 
-	moves map[TopicPartition]Reassignment // nil: there are none, or they are not known
+	Moves map[TopicPartition]Reassignment `json:"-"` // nil: there are none, or they are not known
 
-	withoutListener map[int32]bool                 // see brokersWithoutListener; only AssessHealth sets it
-	notes           map[int32]admincall.BrokerNote // by broker
+	WithoutListener map[int32]bool                 `json:"-"` // only health.Assess sets it
+	Notes           map[int32]admincall.BrokerNote `json:"-"` // by broker
 }
 
 // Broker returns the broker with an id, or nil if Brokers does not have it.
@@ -115,18 +116,18 @@ func (s *Survey) Broker(id int32) *Broker {
 // Survey lists the brokers, finds out which of them answer and which are cordoned, and describes
 // the metadata quorum.
 func (c *Client) Survey(ctx context.Context) (Survey, error) {
-	s, err := c.listBrokers(ctx)
+	s, err := c.ListBrokers(ctx)
 	if err != nil {
 		return s, err
 	}
-	return c.completeSurvey(ctx, s), nil
+	return c.CompleteSurvey(ctx, s), nil
 }
 
-// completeSurvey adds what the result of listBrokers lacks.
-func (c *Client) completeSurvey(ctx context.Context, s Survey) Survey {
-	s.Features = c.markUnreachable(ctx, s.Brokers)
-	c.markCordoned(ctx, s.Brokers)
-	s.Quorum, s.QuorumErr = c.requestQuorum(ctx, c.wayToController(&s))
+// CompleteSurvey adds what the result of ListBrokers lacks.
+func (c *Client) CompleteSurvey(ctx context.Context, s Survey) Survey {
+	s.Features = c.MarkUnreachable(ctx, s.Brokers)
+	c.MarkCordoned(ctx, s.Brokers)
+	s.Quorum, s.QuorumErr = c.requestQuorum(ctx, c.WayToController(&s))
 	for _, r := range s.Quorum.Replicas {
 		if b := s.Broker(r.Node); b != nil {
 			b.Quorum = r.Role
@@ -143,18 +144,18 @@ func (c *Client) Broker(ctx context.Context, id int32) (*Broker, error) {
 	}
 	b := s.Broker(id)
 	if b == nil {
-		return nil, refuseUnregistered(id)
+		return nil, RefuseUnregistered(id)
 	}
 	return b, nil
 }
 
-// listBrokers returns a Survey with the brokers and topics, which any broker can report. The Survey
+// ListBrokers returns a Survey with the brokers and topics, which any broker can report. The Survey
 // has no quorum, Unreachable of its brokers is not set, and Cordoned only if kraftgo notes it.
-func (c *Client) listBrokers(ctx context.Context) (Survey, error) { return c.listBrokersWith(ctx, nil) }
+func (c *Client) ListBrokers(ctx context.Context) (Survey, error) { return c.ListBrokersWith(ctx, nil) }
 
-// listBrokersWith is listBrokers for a caller that has just listed all topics, unless topics is nil.
-func (c *Client) listBrokersWith(ctx context.Context, topics kadm.TopicDetails) (Survey, error) {
-	response, err := c.describeCluster(ctx)
+// ListBrokersWith is ListBrokers for a caller that has just listed all topics, unless topics is nil.
+func (c *Client) ListBrokersWith(ctx context.Context, topics kadm.TopicDetails) (Survey, error) {
+	response, err := c.DescribeCluster(ctx)
 	if err != nil {
 		return Survey{}, err
 	}
@@ -165,23 +166,24 @@ func (c *Client) listBrokersWith(ctx context.Context, topics kadm.TopicDetails) 
 			t.Partitions = maps.Clone(t.Partitions)
 			topics[name] = t
 		}
-		return newSurvey(response, topics), nil
+		return NewSurvey(response, topics), nil
 	}
-	metadata, err := requestAnyBroker(ctx, c.allTopics)
+	metadata, err := RequestAnyBroker(ctx, c.AllTopics)
 	if err != nil {
 		return Survey{}, WrapError(describingBrokers, err)
 	}
-	return newSurvey(response, metadata.Topics), nil
+	return NewSurvey(response, metadata.Topics), nil
 }
 
 const describingBrokers = "describe the brokers"
 
-func (c *Client) describeCluster(ctx context.Context) (*kmsg.DescribeClusterResponse, error) {
+// DescribeCluster asks any broker for the list of brokers, with the fenced ones.
+func (c *Client) DescribeCluster(ctx context.Context) (*kmsg.DescribeClusterResponse, error) {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = true
 	admincall.BrokerNotes.Request.Set(&request.UnknownTags)
-	response, err := requestAnyBroker(ctx, func(ctx context.Context) (*kmsg.DescribeClusterResponse, error) {
-		return new(*request).RequestWith(ctx, c.kafka)
+	response, err := RequestAnyBroker(ctx, func(ctx context.Context) (*kmsg.DescribeClusterResponse, error) {
+		return new(*request).RequestWith(ctx, c.Kafka)
 	})
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
@@ -192,23 +194,23 @@ func (c *Client) describeCluster(ctx context.Context) (*kmsg.DescribeClusterResp
 // AnsweringBrokers reports for each registered broker whether it is alive and answers. The metadata alone does
 // not show that: without a controller, it lists dead brokers as alive.
 func (c *Client) AnsweringBrokers(ctx context.Context) (map[int32]bool, error) {
-	response, err := c.describeCluster(ctx)
+	response, err := c.DescribeCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s := newSurvey(response, nil)
-	c.markUnreachable(ctx, s.Brokers)
+	s := NewSurvey(response, nil)
+	c.MarkUnreachable(ctx, s.Brokers)
 	out := map[int32]bool{}
 	for _, b := range s.Brokers {
-		out[b.ID] = s.answers(b.ID)
+		out[b.ID] = s.Answers(b.ID)
 	}
 	return out, nil
 }
 
-// newSurvey returns a Survey without the quorum, from the brokers in a response and the topics of
+// NewSurvey returns a Survey without the quorum, from the brokers in a response and the topics of
 // the cluster.
-func newSurvey(response *kmsg.DescribeClusterResponse, topics kadm.TopicDetails) Survey {
-	s := Survey{Topics: topics, ListsFenced: response.Version >= 2, notes: readBrokerNotes(response)}
+func NewSurvey(response *kmsg.DescribeClusterResponse, topics kadm.TopicDetails) Survey {
+	s := Survey{Topics: topics, ListsFenced: response.Version >= 2, Notes: ReadBrokerNotes(response)}
 	byID := map[int32]*Broker{}
 	for _, from := range response.Brokers {
 		b := &Broker{ID: from.NodeID, Host: from.Host, Port: from.Port, State: StateAlive, Quorum: RoleNone}
@@ -218,8 +220,8 @@ func newSurvey(response *kmsg.DescribeClusterResponse, topics kadm.TopicDetails)
 		if from.IsFenced {
 			b.State = StateFenced
 		}
-		b.SetAside = b.isAlive() && s.notes[b.ID].Slow != nil
-		b.Cordoned = s.notes[b.ID].Cordoned
+		b.SetAside = b.IsAlive() && s.Notes[b.ID].Slow != nil
+		b.Cordoned = s.Notes[b.ID].Cordoned
 		byID[b.ID] = b
 		s.Brokers = append(s.Brokers, b)
 	}
@@ -241,16 +243,16 @@ func newSurvey(response *kmsg.DescribeClusterResponse, topics kadm.TopicDetails)
 	return s
 }
 
-// markUnreachable sets Unreachable of the brokers that do not answer although the cluster lists
+// MarkUnreachable sets Unreachable of the brokers that do not answer although the cluster lists
 // them as alive. There can be such brokers, since a new controller needs a while to fence those
 // that are down. The result has the features of the brokers that answer.
-func (c *Client) markUnreachable(ctx context.Context, brokers []*Broker) Features {
+func (c *Client) MarkUnreachable(ctx context.Context, brokers []*Broker) Features {
 	var mu sync.Mutex // guards answers
 	answers := map[int32]*kmsg.ApiVersionsResponse{}
-	requestEachBroker(ctx, brokers, (*Broker).isAlive, func(ctx context.Context, b *Broker) {
+	RequestEachBroker(ctx, brokers, (*Broker).IsAlive, func(ctx context.Context, b *Broker) {
 		request := kmsg.NewPtrApiVersionsRequest()
 		request.ClientSoftwareName, request.ClientSoftwareVersion = "kraftgo", "client"
-		answer, err := requestTo[*kmsg.ApiVersionsResponse](ctx, c, b.ID, request)
+		answer, err := RequestTo[*kmsg.ApiVersionsResponse](ctx, c, b.ID, request)
 		if err != nil {
 			b.Unreachable, b.UnreachableWhy = true, describeSilence(b, err)
 			return
@@ -283,7 +285,7 @@ func describeSilence(b *Broker, err error) string {
 	case errors.As(err, &dns):
 		return fmt.Sprintf("this machine does not know the name %s", b.Host)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Sprintf("there was no answer from %s within %s: its machine or the network may be down, or its process hangs", b.Address(), responseTimeout)
+		return fmt.Sprintf("there was no answer from %s within %s: its machine or the network may be down, or its process hangs", b.Address(), ResponseTimeout)
 	}
 	return fmt.Sprintf("the connection to %s fails", b.Address())
 }
@@ -307,7 +309,7 @@ type BrokerAddress struct {
 
 // Summary returns what one broker knows about the cluster.
 func (c *Client) Summary(ctx context.Context) (Summary, error) {
-	m, err := c.allTopics(ctx)
+	m, err := c.AllTopics(ctx)
 	if err != nil {
 		return Summary{}, WrapError("describe the cluster", err)
 	}
@@ -337,27 +339,81 @@ func (c *Client) RemoveBroker(ctx context.Context, id int32, force bool) error {
 	if err != nil {
 		return err
 	}
-	if !force && (b.isAlive() || b.ReplicaCount > 0) {
-		return &Error{&BrokerInUseError{Broker: id, Alive: b.isAlive(), Replicas: b.ReplicaCount}}
+	if !force && (b.IsAlive() || b.ReplicaCount > 0) {
+		return &Error{&BrokerInUseError{Broker: id, Alive: b.IsAlive(), Replicas: b.ReplicaCount}}
 	}
 	if !force {
-		s, err := c.listBrokers(ctx)
+		s, err := c.ListBrokers(ctx)
 		if err == nil {
-			err = c.checkNothingHidden(ctx, s.Brokers, id)
+			err = c.CheckNothingHidden(ctx, s.Brokers, id)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return c.unregisterBroker(ctx, fmt.Sprintf("remove broker %d", id), id)
+	return c.UnregisterBroker(ctx, fmt.Sprintf("remove broker %d", id), id)
 }
 
-func (c *Client) unregisterBroker(ctx context.Context, doing string, id int32) error {
+// UnregisterBroker removes a broker without the checks of [Client.RemoveBroker]. The text of an
+// error begins with doing.
+func (c *Client) UnregisterBroker(ctx context.Context, doing string, id int32) error {
 	request := kmsg.NewPtrUnregisterBrokerRequest()
 	request.BrokerID = id
-	response, err := request.RequestWith(ctx, c.kafka)
+	response, err := request.RequestWith(ctx, c.Kafka)
 	if err != nil {
 		return WrapError(doing, err)
 	}
-	return wrapCode(doing, response.ErrorCode, response.ErrorMessage)
+	return WrapCode(doing, response.ErrorCode, response.ErrorMessage)
+}
+
+// MarkCordoned sets Cordoned of the brokers that are alive and report that all their log
+// directories are cordoned. Brokers of Apache Kafka before 4.3 do not report this, and count as not
+// cordoned.
+func (c *Client) MarkCordoned(ctx context.Context, brokers []*Broker) {
+	RequestEachBroker(ctx, brokers, func(b *Broker) bool { return b.IsAlive() && !b.Unreachable }, func(ctx context.Context, b *Broker) {
+		request := kmsg.NewPtrDescribeLogDirsRequest()
+		request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // the directories alone
+		response, err := RequestTo[*kmsg.DescribeLogDirsResponse](ctx, c, b.ID, request)
+		if err != nil {
+			return
+		}
+		b.Cordoned = len(response.Dirs) > 0
+		for _, d := range response.Dirs {
+			b.Cordoned = b.Cordoned && d.IsCordoned
+		}
+	})
+}
+
+// IsKraftgo reports whether the brokers run kraftgo, and not Apache Kafka. It is false if no broker
+// has answered.
+func (s *Survey) IsKraftgo() bool { return s.Features.Feature(LevelFeature) != nil }
+
+// Answers reports whether a broker is registered, alive and reached.
+func (s *Survey) Answers(broker int32) bool {
+	b := s.Broker(broker)
+	return b != nil && b.IsAlive() && !b.Unreachable
+}
+
+// ReadBrokerNotes returns the notes in a response, by broker. Apache Kafka sends none.
+func ReadBrokerNotes(response *kmsg.DescribeClusterResponse) map[int32]admincall.BrokerNote {
+	notes, err := admincall.BrokerNotes.Response.Get(&response.UnknownTags)
+	if err != nil || len(notes) == 0 {
+		return nil
+	}
+	byBroker := map[int32]admincall.BrokerNote{}
+	for _, n := range notes {
+		byBroker[n.Broker] = n
+	}
+	return byBroker
+}
+
+// AliveBrokers returns all brokers that are alive.
+func (c *Client) AliveBrokers(ctx context.Context) (out []int32, err error) {
+	s, err := c.ListBrokers(ctx)
+	for _, b := range s.Brokers {
+		if b.IsAlive() {
+			out = append(out, b.ID)
+		}
+	}
+	return out, err
 }

@@ -12,16 +12,16 @@ import (
 // are not asked, so that one without a leader neither delays nor fails the change.
 
 // These stand in place of a time in ListOffsets.
-const timestampOfEnd, timestampOfStart = -1, -2
+const TimestampOfEnd, TimestampOfStart = -1, -2
 
-// choosePartitions returns those partitions of some topics for which isChosen is true. It is an error if
+// ChoosePartitions returns those partitions of some topics for which isChosen is true. It is an error if
 // one of them has no leader.
-func (c *Client) choosePartitions(ctx context.Context, topics []string, isChosen func(TopicPartition) bool) (kadm.TopicsSet, error) {
+func (c *Client) ChoosePartitions(ctx context.Context, topics []string, isChosen func(TopicPartition) bool) (kadm.TopicsSet, error) {
 	chosen := kadm.TopicsSet{}
 	if len(topics) == 0 {
 		return chosen, nil
 	}
-	m, err := c.admin.Metadata(ctx, topics...)
+	m, err := c.Admin.Metadata(ctx, topics...)
 	if err != nil {
 		return nil, WrapError("look up topics", err)
 	}
@@ -35,7 +35,7 @@ func (c *Client) choosePartitions(ctx context.Context, topics []string, isChosen
 				continue
 			}
 			if p.Leader < 0 {
-				return nil, refuse("%w", &codeWithText{kerr.LeaderNotAvailable,
+				return nil, Refuse("%w", &CodeWithText{kerr.LeaderNotAvailable,
 					"partition " + at.String() + " has no leader, so its offsets are not known. Choose only other partitions, or see 'kraftgo cluster health'"})
 			}
 			chosen.Add(t.Topic, p.Partition)
@@ -44,29 +44,29 @@ func (c *Client) choosePartitions(ctx context.Context, topics []string, isChosen
 	return chosen, nil
 }
 
-// amongPartitions returns a choice of the partitions with some numbers, or of all if there are none.
-func amongPartitions(numbers []int32) func(TopicPartition) bool {
+// AmongPartitions returns a choice of the partitions with some numbers, or of all if there are none.
+func AmongPartitions(numbers []int32) func(TopicPartition) bool {
 	return func(at TopicPartition) bool { return len(numbers) == 0 || slices.Contains(numbers, at.Partition) }
 }
 
-// findChosenOffsets is [Client.FindOffsets] for some partitions. It returns the offsets of all of them, or an error.
-func (c *Client) findChosenOffsets(ctx context.Context, p Position, chosen kadm.TopicsSet) (PartitionOffsets, error) {
+// FindChosenOffsets is [Client.FindOffsets] for some partitions. It returns the offsets of all of them, or an error.
+func (c *Client) FindChosenOffsets(ctx context.Context, p Position, chosen kadm.TopicsSet) (PartitionOffsets, error) {
 	switch p.Kind {
 	case AtStart:
-		return c.listChosenOffsets(ctx, timestampOfStart, chosen)
+		return c.ListChosenOffsets(ctx, TimestampOfStart, chosen)
 	case AtEnd:
-		return c.listChosenOffsets(ctx, timestampOfEnd, chosen)
+		return c.ListChosenOffsets(ctx, TimestampOfEnd, chosen)
 	}
 	// The ends come first: a record that arrives after the search for a time must not be passed.
-	ends, err := c.listChosenOffsets(ctx, timestampOfEnd, chosen)
+	ends, err := c.ListChosenOffsets(ctx, TimestampOfEnd, chosen)
 	if err != nil {
 		return nil, err
 	}
 	if p.Kind == AtOffset {
-		starts, err := c.listChosenOffsets(ctx, timestampOfStart, chosen)
+		starts, err := c.ListChosenOffsets(ctx, TimestampOfStart, chosen)
 		return clampOffset(p.Value, starts, ends), err
 	}
-	found, err := c.listChosenOffsets(ctx, max(p.Value, 0), chosen)
+	found, err := c.ListChosenOffsets(ctx, max(p.Value, 0), chosen)
 	for topic, partitions := range found {
 		for partition, offset := range partitions {
 			if offset < 0 { // no record is that new
@@ -77,7 +77,8 @@ func (c *Client) findChosenOffsets(ctx context.Context, p Position, chosen kadm.
 	return found, err
 }
 
-func (c *Client) listChosenOffsets(ctx context.Context, timestamp int64, chosen kadm.TopicsSet) (PartitionOffsets, error) {
+// ListChosenOffsets returns the offsets of the chosen partitions at a timestamp.
+func (c *Client) ListChosenOffsets(ctx context.Context, timestamp int64, chosen kadm.TopicsSet) (PartitionOffsets, error) {
 	var partitions []TopicPartition
 	out := PartitionOffsets{}
 	for _, t := range chosen.Sorted() {
@@ -86,12 +87,12 @@ func (c *Client) listChosenOffsets(ctx context.Context, timestamp int64, chosen 
 			partitions = append(partitions, TopicPartition{t.Topic, p})
 		}
 	}
-	listed := c.listOffsets(ctx, partitions, timestamp)
+	listed := c.ListOffsets(ctx, partitions, timestamp)
 	for _, at := range partitions {
-		if err := listed[at].err; err != nil {
+		if err := listed[at].Err; err != nil {
 			return nil, WrapError("look up offsets of "+at.String(), err)
 		}
-		out[at.Topic][at.Partition] = listed[at].offset
+		out[at.Topic][at.Partition] = listed[at].Offset
 	}
 	return out, nil
 }

@@ -20,11 +20,11 @@ type ClientList struct {
 	Silent []int32 `json:"silentBrokers,omitempty"`
 }
 
-var errListsNoClients = refuse("these brokers do not list their clients; that needs kraftgo 0.4 or later")
+var errListsNoClients = Refuse("these brokers do not list their clients; that needs kraftgo 0.4 or later")
 
 // Clients returns the clients that are connected, or have just left. It fails if no broker reports.
 func (c *Client) Clients(ctx context.Context, q clientreport.Query) (out ClientList, _ error) {
-	m, err := requestAnyBroker(ctx, c.admin.BrokerMetadata)
+	m, err := RequestAnyBroker(ctx, c.Admin.BrokerMetadata)
 	if err != nil {
 		return out, WrapError("list the brokers", err)
 	}
@@ -51,13 +51,13 @@ func (c *Client) Clients(ctx context.Context, q clientreport.Query) (out ClientL
 
 func (c *Client) clientsOf(ctx context.Context, broker int32, q clientreport.Query) (out clientreport.Report, _ error) {
 	const doing = "list the clients"
-	ctx, cancel := context.WithTimeout(ctx, 2*responseTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*ResponseTimeout)
 	defer cancel()
 	request := kmsg.NewPtrDescribeClusterRequest()
 	admincall.Clients.Request.Set(&request.UnknownTags, q)
-	response, err := requestTo[*kmsg.DescribeClusterResponse](ctx, c, broker, request)
+	response, err := RequestTo[*kmsg.DescribeClusterResponse](ctx, c, broker, request)
 	if err = WrapError(doing, err); err == nil {
-		err = wrapCode(doing, response.ErrorCode, response.ErrorMessage)
+		err = WrapCode(doing, response.ErrorCode, response.ErrorMessage)
 	}
 	if err != nil {
 		return out, err

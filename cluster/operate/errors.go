@@ -16,10 +16,10 @@ import (
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
-// Error is the error that the functions of this package return if the reason lies in the cluster: a
-// broker refused a request or did not answer, or the cluster is not in the state that an operation
+// Error is the error that this package and those below it return if the reason lies in the cluster:
+// a broker refused a request or did not answer, or the cluster is not in the state that an operation
 // needs. Its text is one line. It unwraps to the broker's error code (kerr.InvalidConfig) or to one
-// of this package's errors, such as [ErrNoController], if that is the reason.
+// of these packages' errors, such as [ErrNoController], if that is the reason.
 type Error struct{ reason error }
 
 // Error implements error. It escapes control characters, since names in the text come from clients.
@@ -31,10 +31,10 @@ func (e *Error) Unwrap() error { return e.reason }
 // ErrNoController is the reason of an [Error] when the metadata quorum has no leader. Nothing can
 // be changed then, and what brokers report about other brokers and about partitions may be out of
 // date.
-var ErrNoController = errors.New("the metadata quorum has no leader: most of its voters must run and reach each other. " + howToElect)
+var ErrNoController = errors.New("the metadata quorum has no leader: most of its voters must run and reach each other. " + HowToElect)
 
-// howToElect says how the metadata quorum gets a leader again.
-const howToElect = "Start those that are down; if they are gone for good, 'kraftgo cluster recover' makes a quorum without them"
+// HowToElect says how the metadata quorum gets a leader again.
+const HowToElect = "Start those that are down; if they are gone for good, 'kraftgo cluster recover' makes a quorum without them"
 
 // BrokerInUseError is the reason why [Client.RemoveBroker] refuses to remove a broker without
 // force.
@@ -63,31 +63,31 @@ func (e *AdvisedError) Error() string { return e.Err.Error() }
 // Unwrap returns Err, which is or wraps the broker's error code.
 func (e *AdvisedError) Unwrap() error { return e.Err }
 
-// refuse makes an Error, which its caller returns to refuse something. Its arguments are those of
+// Refuse makes an Error, which its caller returns to refuse something. Its arguments are those of
 // fmt.Errorf.
-func refuse(format string, args ...any) error { return &Error{fmt.Errorf(format, args...)} }
+func Refuse(format string, args ...any) error { return &Error{fmt.Errorf(format, args...)} }
 
-// refuseUnregistered returns the Error for a broker id that the cluster does not know.
-func refuseUnregistered(broker int32) error {
-	return refuse("broker %d is not registered; 'kraftgo node list' shows the brokers that are", broker)
+// RefuseUnregistered returns the Error for a broker id that the cluster does not know.
+func RefuseUnregistered(broker int32) error {
+	return Refuse("broker %d is not registered; 'kraftgo node list' shows the brokers that are", broker)
 }
 
 // refuseMissingTopic returns the Error for a topic that does not exist. It wraps
 // kerr.UnknownTopicOrPartition.
 func refuseMissingTopic(name string) error {
-	return refuse("%w", &codeWithText{kerr.UnknownTopicOrPartition, fmt.Sprintf("topic %s does not exist; 'kraftgo topic create %s' makes it", name, escape.Argument(name))})
+	return Refuse("%w", &CodeWithText{kerr.UnknownTopicOrPartition, fmt.Sprintf("topic %s does not exist; 'kraftgo topic create %s' makes it", name, escape.Argument(name))})
 }
 
 // refuseMisspeltTopic is refuseMissingTopic with the topic that was probably meant, if there is
 // one.
 func (c *Client) refuseMisspeltTopic(ctx context.Context, name string) error {
-	topics, err := c.admin.ListTopics(ctx)
+	topics, err := c.Admin.ListTopics(ctx)
 	others := slices.DeleteFunc(topics.Names(), func(other string) bool { return other == name }) // the client may have cached the refusal
 	nearest := config.NearestOf(others, name, min(len(name)/3, 2))
 	if err != nil || nearest == "" {
 		return refuseMissingTopic(name)
 	}
-	return refuse("%w", &codeWithText{kerr.UnknownTopicOrPartition, fmt.Sprintf("topic %s does not exist; did you mean %s? 'kraftgo topic create %s' makes a new one", name, nearest, escape.Argument(name))})
+	return Refuse("%w", &CodeWithText{kerr.UnknownTopicOrPartition, fmt.Sprintf("topic %s does not exist; did you mean %s? 'kraftgo topic create %s' makes a new one", name, nearest, escape.Argument(name))})
 }
 
 // WrapError returns an [Error] for a request that failed with err. The parameter doing says what
@@ -103,9 +103,9 @@ func WrapError(doing string, err error) error {
 	}
 	var network net.Error
 	if errors.Is(err, context.DeadlineExceeded) || errors.As(err, &network) && network.Timeout() {
-		return refuse("%s: the broker did not answer in time", doing)
+		return Refuse("%s: the broker did not answer in time", doing)
 	}
-	return refuse("%s: %w", doing, err)
+	return Refuse("%s: %w", doing, err)
 }
 
 // WrapAnswer is [WrapError] for a response that may have a message beside its error code. The text
@@ -114,13 +114,13 @@ func WrapError(doing string, err error) error {
 func WrapAnswer(doing string, err error, message string) error {
 	var code *kerr.Error
 	if message != "" && errors.As(err, &code) {
-		err = &codeWithText{code, code.Message + ": " + message}
+		err = &CodeWithText{code, code.Message + ": " + message}
 	}
 	return WrapError(doing, err)
 }
 
-// wrapCode is [WrapAnswer] for the fields of a response.
-func wrapCode(doing string, code int16, message *string) error {
+// WrapCode is [WrapAnswer] for the fields of a response.
+func WrapCode(doing string, code int16, message *string) error {
 	text := ""
 	if message != nil {
 		text = *message
@@ -128,25 +128,25 @@ func wrapCode(doing string, code int16, message *string) error {
 	return WrapAnswer(doing, kerr.ErrorForCode(code), text)
 }
 
-// codeWithText is a broker's error code with a text that replaces the code's description.
-type codeWithText struct {
-	code *kerr.Error
-	text string
+// CodeWithText is a broker's error code with a text that replaces the code's description.
+type CodeWithText struct {
+	Code *kerr.Error
+	Text string
 }
 
 // Error implements error.
-func (e *codeWithText) Error() string { return e.text }
+func (e *CodeWithText) Error() string { return e.Text }
 
 // Unwrap returns the code.
-func (e *codeWithText) Unwrap() error { return e.code }
+func (e *CodeWithText) Unwrap() error { return e.Code }
 
-// maxJoinedErrors is how many errors the text of joinErrors has.
+// maxJoinedErrors is how many errors the text of JoinErrors has.
 const maxJoinedErrors = 3
 
-// joinErrors returns one Error for a list of errors. Its text is one line with the first
-// maxJoinedErrors of them and the number of the others. It does not wrap them. joinErrors returns
+// JoinErrors returns one Error for a list of errors. Its text is one line with the first
+// maxJoinedErrors of them and the number of the others. It does not wrap them. JoinErrors returns
 // nil if the list is empty.
-func joinErrors(list []error) error {
+func JoinErrors(list []error) error {
 	if len(list) == 0 {
 		return nil
 	}
@@ -157,5 +157,5 @@ func joinErrors(list []error) error {
 	for i, err := range list {
 		texts[i] = err.Error()
 	}
-	return refuse("%s", strings.Join(texts, "; "))
+	return Refuse("%s", strings.Join(texts, "; "))
 }

@@ -24,7 +24,7 @@ func TestARefusalWithAMessageKeepsItsCode(t *testing.T) {
 func TestErrorsAreOneLine(t *testing.T) {
 	var list []error
 	for i := range 5 {
-		list = append(list, refuse("reassign t:%d: INVALID", i))
+		list = append(list, Refuse("reassign t:%d: INVALID", i))
 	}
 	for _, c := range []struct {
 		err  error
@@ -32,15 +32,14 @@ func TestErrorsAreOneLine(t *testing.T) {
 	}{
 		{WrapError("list groups", fmt.Errorf("request: %w", context.DeadlineExceeded)), "list groups: the broker did not answer in time"},
 		{WrapError("list groups", &kadm.ShardErrors{Errs: []kadm.ShardError{{Err: kerr.NotController}, {Err: kerr.InvalidConfig}}}), "list groups: " + kerr.NotController.Error()},
-		{joinErrors(list), "reassign t:0: INVALID; reassign t:1: INVALID; reassign t:2: INVALID; and 2 more like these"},
-		{joinErrors(list[:1]), "reassign t:0: INVALID"},
-		{&CordonRemainsError{Broker: 3, Err: errors.New("it failed.")}, "it failed. The broker stays cordoned: 'kraftgo node uncordon 3' ends that"},
+		{JoinErrors(list), "reassign t:0: INVALID; reassign t:1: INVALID; reassign t:2: INVALID; and 2 more like these"},
+		{JoinErrors(list[:1]), "reassign t:0: INVALID"},
 	} {
 		if c.err.Error() != c.want {
 			t.Errorf("got %q, want %q", c.err, c.want)
 		}
 	}
-	if err := errors.Join(WrapError("list groups", nil), WrapAnswer("list groups", nil, "message"), joinErrors(nil)); err != nil {
+	if err := errors.Join(WrapError("list groups", nil), WrapAnswer("list groups", nil, "message"), JoinErrors(nil)); err != nil {
 		t.Errorf("wrapping nil: got the error %v, want nil", err)
 	}
 }

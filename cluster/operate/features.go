@@ -44,21 +44,21 @@ func (f *Features) Feature(name string) *Feature {
 // Features returns which levels of features the brokers support, and which are finalized. It sends
 // a request to each broker that is alive.
 func (c *Client) Features(ctx context.Context) (Features, error) {
-	s, err := c.listBrokers(ctx)
+	s, err := c.ListBrokers(ctx)
 	if err != nil {
 		return Features{}, err
 	}
 	unresponsive := []int32{}
 	answers := map[int32]*kmsg.ApiVersionsResponse{}
 	for _, b := range s.Brokers {
-		if !b.isAlive() {
+		if !b.IsAlive() {
 			unresponsive = append(unresponsive, b.ID)
 			continue
 		}
 		request := kmsg.NewPtrApiVersionsRequest()
 		request.ClientSoftwareName, request.ClientSoftwareVersion = "kraftgo", "client"
-		attempt, cancel := context.WithTimeout(ctx, slowResponseTimeout)
-		answer, err := requestTo[*kmsg.ApiVersionsResponse](attempt, c, b.ID, request)
+		attempt, cancel := context.WithTimeout(ctx, SlowResponseTimeout)
+		answer, err := RequestTo[*kmsg.ApiVersionsResponse](attempt, c, b.ID, request)
 		cancel()
 		if err != nil {
 			unresponsive = append(unresponsive, b.ID)
@@ -67,7 +67,7 @@ func (c *Client) Features(ctx context.Context) (Features, error) {
 		answers[b.ID] = answer
 	}
 	if len(answers) == 0 {
-		return Features{}, refuse("no broker answered which features it supports")
+		return Features{}, Refuse("no broker answered which features it supports")
 	}
 	out := newFeatures(answers)
 	out.Unresponsive = unresponsive
@@ -129,7 +129,7 @@ func (c *Client) FinalizeUpgrade(ctx context.Context, dryRun bool) (FinalizeResu
 	}
 	f := features.Feature(LevelFeature)
 	if f == nil {
-		return FinalizeResult{}, refuse("the brokers have no feature %s: this is not a cluster of kraftgo. Apache Kafka's kafka-features tool finalizes its features", LevelFeature)
+		return FinalizeResult{}, Refuse("the brokers have no feature %s: this is not a cluster of kraftgo. Apache Kafka's kafka-features tool finalizes its features", LevelFeature)
 	}
 	out := FinalizeResult{Feature: LevelFeature, Was: f.Finalized, Level: f.Finalized, DryRun: dryRun}
 	if !f.Pending {
@@ -143,11 +143,11 @@ func (c *Client) FinalizeUpgrade(ctx context.Context, dryRun bool) (FinalizeResu
 	update.Feature, update.MaxVersionLevel, update.UpgradeType = LevelFeature, f.Max, upgradeOnly
 	request.FeatureUpdates = append(request.FeatureUpdates, update)
 	doing := fmt.Sprintf("finalize %s %d", LevelFeature, f.Max)
-	response, err := request.RequestWith(ctx, c.kafka)
+	response, err := request.RequestWith(ctx, c.Kafka)
 	if err != nil {
 		return out, WrapError(doing, err)
 	}
-	return out, wrapCode(doing, response.ErrorCode, response.ErrorMessage)
+	return out, WrapCode(doing, response.ErrorCode, response.ErrorMessage)
 }
 
 // TurnsOn returns what begins with the finalize, in phrases for an operator.

@@ -13,20 +13,20 @@ import (
 
 // This file deals with topics that ACLs hide from the client.
 
-// allTopics returns the metadata of all topics that the client may see. The client library's cache also has a topic
+// AllTopics returns the metadata of all topics that the client may see. The client library's cache also has a topic
 // that was just asked for by name and refused, and would report that refusal for the whole list.
-func (c *Client) allTopics(ctx context.Context) (kadm.Metadata, error) {
-	m, err := c.admin.Metadata(ctx)
+func (c *Client) AllTopics(ctx context.Context) (kadm.Metadata, error) {
+	m, err := c.Admin.Metadata(ctx)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return c.admin.Metadata(kadm.WithAuthorizedOps(ctx)) // passes the cache by
+		return c.Admin.Metadata(kadm.WithAuthorizedOps(ctx)) // passes the cache by
 	}
 	return m, err
 }
 
-// hiddenTopics returns the topics that are in log directories, and that this client is not allowed
+// HiddenTopics returns the topics that are in log directories, and that this client is not allowed
 // to describe. If a client requests all topics, brokers leave these out, and report no error for
 // them.
-func (c *Client) hiddenTopics(ctx context.Context, visible kadm.TopicDetails, dirs []LogDir) ([]string, error) {
+func (c *Client) HiddenTopics(ctx context.Context, visible kadm.TopicDetails, dirs []LogDir) ([]string, error) {
 	var unknown []string // topics that are hidden, or were created or deleted just now
 	for _, d := range dirs {
 		for _, name := range d.Topics {
@@ -47,8 +47,8 @@ func (c *Client) hiddenTopics(ctx context.Context, visible kadm.TopicDetails, di
 		topic.Topic = kmsg.StringPtr(name)
 		request.Topics = append(request.Topics, topic)
 	}
-	response, err := requestAnyBroker(ctx, func(ctx context.Context) (*kmsg.MetadataResponse, error) {
-		return new(*request).RequestWith(ctx, c.kafka)
+	response, err := RequestAnyBroker(ctx, func(ctx context.Context) (*kmsg.MetadataResponse, error) {
+		return new(*request).RequestWith(ctx, c.Kafka)
 	})
 	if err != nil {
 		return nil, WrapError("look up topics", err)
@@ -63,23 +63,23 @@ func (c *Client) hiddenTopics(ctx context.Context, visible kadm.TopicDetails, di
 	return hidden, nil
 }
 
-// checkNothingHidden returns an error if a broker may hold replicas that this client cannot see. The broker would
+// CheckNothingHidden returns an error if a broker may hold replicas that this client cannot see. The broker would
 // look empty, and their records could be lost with it.
-func (c *Client) checkNothingHidden(ctx context.Context, brokers []*Broker, id int32) error {
-	m, err := c.allTopics(ctx)
+func (c *Client) CheckNothingHidden(ctx context.Context, brokers []*Broker, id int32) error {
+	m, err := c.AllTopics(ctx)
 	if err != nil {
 		return WrapError("list topics", err)
 	}
-	dirs := c.logDirsOf(ctx, slices.DeleteFunc(slices.Clone(brokers), func(b *Broker) bool { return b.ID != id }))
+	dirs := c.LogDirsOf(ctx, slices.DeleteFunc(slices.Clone(brokers), func(b *Broker) bool { return b.ID != id }))
 	if len(dirs) == 0 || slices.ContainsFunc(dirs, func(d LogDir) bool { return d.Err != nil }) {
 		// The broker does not say what it holds, so the client must see whatever it could hold. A name that no
 		// topic has is refused unless the client may describe all topics.
-		dirs = append(c.logDirsOf(ctx, slices.DeleteFunc(slices.Clone(brokers), func(b *Broker) bool { return b.ID == id })), LogDir{Topics: []string{rand.Text()}})
+		dirs = append(c.LogDirsOf(ctx, slices.DeleteFunc(slices.Clone(brokers), func(b *Broker) bool { return b.ID == id })), LogDir{Topics: []string{rand.Text()}})
 	}
-	hidden, err := c.hiddenTopics(ctx, m.Topics, dirs)
+	hidden, err := c.HiddenTopics(ctx, m.Topics, dirs)
 	if len(hidden) == 0 {
 		return err
 	}
-	return refuse("broker %d may hold replicas that this user cannot see: %w", id, &AdvisedError{&codeWithText{kerr.TopicAuthorizationFailed,
+	return Refuse("broker %d may hold replicas that this user cannot see: %w", id, &AdvisedError{&CodeWithText{kerr.TopicAuthorizationFailed,
 		`it may not describe all topics. A super user allows it with 'kraftgo acl grant USER describe topic "*"'`}})
 }

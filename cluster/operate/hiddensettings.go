@@ -54,7 +54,7 @@ func addDefaults(list []Setting, keys []*config.Key, level int16) []Setting {
 func (c *Client) FinalizedLevel(ctx context.Context) (int16, error) {
 	request := kmsg.NewPtrApiVersionsRequest()
 	request.ClientSoftwareName, request.ClientSoftwareVersion = "kraftgo", "client"
-	response, err := request.RequestWith(ctx, c.kafka)
+	response, err := request.RequestWith(ctx, c.Kafka)
 	if err != nil {
 		return 0, WrapError("ask for the feature level", err)
 	}

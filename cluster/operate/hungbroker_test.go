@@ -10,7 +10,7 @@ import (
 func TestAnAttemptThatIgnoresItsTimeoutIsLeftBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var attempts atomic.Int32
-		got, err := requestAnyBroker(t.Context(), func(context.Context) (int32, error) {
+		got, err := RequestAnyBroker(t.Context(), func(context.Context) (int32, error) {
 			attempt := attempts.Add(1)
 			if attempt == 1 {
 				<-t.Context().Done()

@@ -14,11 +14,11 @@ import (
 // The requests in this file are for many topics at once. Unlike those of kadm, they have an error for each
 // topic or partition, so that one that is refused or offline does not hide the others.
 
-// errNoAnswer is the error of an item that a response leaves out.
-var errNoAnswer = errors.New("the broker did not answer about it")
+// ErrNoAnswer is the error of an item that a response leaves out.
+var ErrNoAnswer = errors.New("the broker did not answer about it")
 
-// lookUpTopics returns an entry for each name. The request creates no topic.
-func (c *Client) lookUpTopics(ctx context.Context, names []string) (kadm.TopicDetails, error) {
+// LookUpTopics returns an entry for each name. The request creates no topic.
+func (c *Client) LookUpTopics(ctx context.Context, names []string) (kadm.TopicDetails, error) {
 	out := kadm.TopicDetails{}
 	request := kmsg.NewPtrMetadataRequest()
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
@@ -30,7 +30,7 @@ func (c *Client) lookUpTopics(ctx context.Context, names []string) (kadm.TopicDe
 	if len(request.Topics) == 0 { // that would ask for all topics
 		return out, nil
 	}
-	response, err := c.kafka.RequestCachedMetadata(ctx, request, 0)
+	response, err := c.Kafka.RequestCachedMetadata(ctx, request, 0)
 	if err != nil {
 		return nil, WrapError("look up topics", err)
 	}
@@ -50,35 +50,35 @@ func (c *Client) lookUpTopics(ctx context.Context, names []string) (kadm.TopicDe
 	return out, nil
 }
 
-// partitionsOf returns all partitions of some topics.
-func partitionsOf(topics kadm.TopicDetails) (out []TopicPartition) {
+// PartitionsOf returns all partitions of some topics.
+func PartitionsOf(topics kadm.TopicDetails) (out []TopicPartition) {
 	topics.EachPartition(func(p kadm.PartitionDetail) { out = append(out, TopicPartition{p.Topic, p.Partition}) })
 	return out
 }
 
 // These stand in place of a time in ListOffsets.
 const (
-	atLogEnd       = -1
-	atLogStart     = -2
+	AtLogEnd       = -1
+	AtLogStart     = -2
 	atMaxTimestamp = -3
 	atLocalStart   = -4
 )
 
-// listedOffset is a leader's answer about one partition.
-type listedOffset struct {
-	offset, timestamp int64
-	tags              kmsg.Tags
-	err               error
+// ListedOffset is a leader's answer about one partition.
+type ListedOffset struct {
+	Offset, timestamp int64
+	Tags              kmsg.Tags
+	Err               error
 }
 
-// listOffsets returns an entry for each partition. It sends one request to each leader.
-func (c *Client) listOffsets(ctx context.Context, partitions []TopicPartition, millis int64) map[TopicPartition]listedOffset {
-	return c.listOffsetsWithTags(ctx, partitions, millis, func(TopicPartition, *kmsg.Tags) {})
+// ListOffsets returns an entry for each partition. It sends one request to each leader.
+func (c *Client) ListOffsets(ctx context.Context, partitions []TopicPartition, millis int64) map[TopicPartition]ListedOffset {
+	return c.ListOffsetsWithTags(ctx, partitions, millis, func(TopicPartition, *kmsg.Tags) {})
 }
 
-// listOffsetsWithTags is listOffsets, and lets setTags add fields to each partition of the request.
-func (c *Client) listOffsetsWithTags(ctx context.Context, partitions []TopicPartition, millis int64, setTags func(TopicPartition, *kmsg.Tags)) map[TopicPartition]listedOffset {
-	out := make(map[TopicPartition]listedOffset, len(partitions))
+// ListOffsetsWithTags is ListOffsets, and lets setTags add fields to each partition of the request.
+func (c *Client) ListOffsetsWithTags(ctx context.Context, partitions []TopicPartition, millis int64, setTags func(TopicPartition, *kmsg.Tags)) map[TopicPartition]ListedOffset {
+	out := make(map[TopicPartition]ListedOffset, len(partitions))
 	if len(partitions) == 0 {
 		return out
 	}
@@ -93,10 +93,10 @@ func (c *Client) listOffsetsWithTags(ctx context.Context, partitions []TopicPart
 		last := &request.Topics[len(request.Topics)-1]
 		last.Partitions = append(last.Partitions, p)
 	}
-	for _, shard := range c.kafka.RequestSharded(ctx, request) {
+	for _, shard := range c.Kafka.RequestSharded(ctx, request) {
 		for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
 			for _, p := range t.Partitions {
-				out[TopicPartition{t.Topic, p.Partition}] = listedOffset{err: cmp.Or(shard.Err, errNoAnswer)}
+				out[TopicPartition{t.Topic, p.Partition}] = ListedOffset{Err: cmp.Or(shard.Err, ErrNoAnswer)}
 			}
 		}
 		if shard.Err != nil {
@@ -104,7 +104,7 @@ func (c *Client) listOffsetsWithTags(ctx context.Context, partitions []TopicPart
 		}
 		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
 			for _, p := range t.Partitions {
-				out[TopicPartition{t.Topic, p.Partition}] = listedOffset{p.Offset, p.Timestamp, p.UnknownTags, kerr.ErrorForCode(p.ErrorCode)}
+				out[TopicPartition{t.Topic, p.Partition}] = ListedOffset{p.Offset, p.Timestamp, p.UnknownTags, kerr.ErrorForCode(p.ErrorCode)}
 			}
 		}
 	}

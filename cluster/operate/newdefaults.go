@@ -23,16 +23,16 @@ func (r FinalizeResult) AdoptsDefaults() bool {
 
 // MissingDefaults asks the brokers which defaults of a new cluster they lack. Brokers before release 0.8 name none.
 func (c *Client) MissingDefaults(ctx context.Context) (out MissingDefaults, err error) {
-	s, err := c.listBrokers(ctx)
+	s, err := c.ListBrokers(ctx)
 	if err != nil {
 		return out, err
 	}
 	var keys []string
 	for _, b := range s.Brokers {
-		if !b.isAlive() {
+		if !b.IsAlive() {
 			continue
 		}
-		values, err := c.describeBroker(ctx, b.ID, []string{control.MissingDefaultsReport})
+		values, err := c.DescribeBroker(ctx, b.ID, []string{control.MissingDefaultsReport})
 		if err != nil {
 			return out, err
 		}
@@ -49,3 +49,13 @@ func (c *Client) MissingDefaults(ctx context.Context) (out MissingDefaults, err 
 	}
 	return out, nil
 }
+
+// ProtectsCompactedTopics reports whether raising [LevelFeature] from one level to another makes the
+// replicas of a partition agree on the removal of tombstones and markers.
+func ProtectsCompactedTopics(from, to int16) bool {
+	return from < levelOfSharedRemoval && to >= levelOfSharedRemoval
+}
+
+// NeedsComparison reports whether the replicas of compacted topics should be compared after this
+// finalize: they may have come to differ at the level before it. See compare.Replicas.
+func (r FinalizeResult) NeedsComparison() bool { return ProtectsCompactedTopics(r.Was, r.Level) }

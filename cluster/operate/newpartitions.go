@@ -13,7 +13,7 @@ import (
 // refuse: the compaction of its records. It leaves out a topic whose settings the client may not describe.
 func (c *Client) NewPartitionWarnings(ctx context.Context, topics ...string) map[string][]string {
 	warnings := map[string][]string{}
-	isCompacted := c.findCompacted(ctx, topics)
+	isCompacted := c.FindCompacted(ctx, topics)
 	compacted := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !isCompacted[topic] })
 	if len(compacted) == 0 { // no names would stand for all topics
 		return warnings

@@ -42,16 +42,15 @@ type Problem struct {
 	Why        string           // the cause; "": it is not known, or Text has it
 	Next       string           // what to do, with the command in quotes if there is one; "": Text has it
 
-	isDenial bool
+	Denial bool `json:"-"` // see [Problem.IsDenial]
 }
 
-// sortByText orders problems by their texts.
-func sortByText(list []Problem) {
-	slices.SortFunc(list, func(a, b Problem) int { return cmp.Compare(a.Text, b.Text) })
-}
-
-// sortBySeverity puts the problems with the highest severity first. Problems with the same severity
+// SortBySeverity puts the problems with the highest severity first. Problems with the same severity
 // keep their order.
-func sortBySeverity(list []Problem) {
+func SortBySeverity(list []Problem) {
 	slices.SortStableFunc(list, func(a, b Problem) int { return cmp.Compare(a.Severity.rank(), b.Severity.rank()) })
 }
+
+// IsDenial reports whether a problem is no fault of the cluster: the user lacks the permission to
+// see whether there is one. It counts as a problem so that no check succeeds blindly.
+func (p Problem) IsDenial() bool { return p.Denial }

@@ -72,7 +72,7 @@ func (quorumRequest) Timeout() int32 { return int32(quorumTimeout.Milliseconds()
 // Its text names the voters that do not answer. If it is not known which brokers vote, the text
 // names all brokers that do not answer.
 func (c *Client) Quorum(ctx context.Context) (Quorum, error) {
-	return c.requestQuorum(ctx, boundedRequestor{c.kafka})
+	return c.requestQuorum(ctx, BoundedRequestor{c.Kafka})
 }
 
 func (c *Client) requestQuorum(ctx context.Context, controller kmsg.Requestor) (Quorum, error) {
@@ -115,31 +115,31 @@ func (c *Client) requestQuorum(ctx context.Context, controller kmsg.Requestor) (
 // not answer. The parameter quorum has the voters and observers. If it is empty, they are not
 // known, and the error names all brokers that do not answer.
 func (c *Client) describeNoController(ctx context.Context, quorum []QuorumReplica) error {
-	s, err := c.listBrokers(ctx)
+	s, err := c.ListBrokers(ctx)
 	if err != nil {
-		return refuse("%w", ErrNoController)
+		return Refuse("%w", ErrNoController)
 	}
 	var mu sync.Mutex
 	var unresponsive []string
 	mayVote := func(b *Broker) bool {
 		return len(quorum) == 0 || slices.ContainsFunc(quorum, func(r QuorumReplica) bool { return r.Node == b.ID && r.Role != RoleObserver })
 	}
-	requestEachBroker(ctx, s.Brokers, mayVote, func(ctx context.Context, b *Broker) {
-		if _, err := c.kafka.Broker(int(b.ID)).Request(ctx, kmsg.NewPtrApiVersionsRequest()); err != nil {
+	RequestEachBroker(ctx, s.Brokers, mayVote, func(ctx context.Context, b *Broker) {
+		if _, err := c.Kafka.Broker(int(b.ID)).Request(ctx, kmsg.NewPtrApiVersionsRequest()); err != nil {
 			mu.Lock()
 			defer mu.Unlock()
 			unresponsive = append(unresponsive, fmt.Sprintf("broker %d (%s)", b.ID, b.Address()))
 		}
 	})
 	if len(unresponsive) == 0 {
-		return refuse("%w", ErrNoController)
+		return Refuse("%w", ErrNoController)
 	}
 	slices.Sort(unresponsive)
 	kind := "voters"
 	if len(quorum) == 0 {
 		kind = "brokers"
 	}
-	return refuse("%w. These %s do not answer: %s", ErrNoController, kind, strings.Join(unresponsive, ", "))
+	return Refuse("%w. These %s do not answer: %s", ErrNoController, kind, strings.Join(unresponsive, ", "))
 }
 
 func newQuorum(p kmsg.DescribeQuorumResponseTopicPartition) Quorum {

@@ -18,8 +18,8 @@ func (c *Client) RackTraffic(ctx context.Context, brokers []*Broker) (sum measur
 		}
 		calls.Go(func() {
 			var t measure.RackTraffic
-			r, err := c.describeBrokerFully(ctx, b.ID, []string{measure.RackTrafficSetting})
-			if err != nil || json.Unmarshal([]byte(valuesOf(r)[measure.RackTrafficSetting]), &t) != nil {
+			r, err := c.DescribeBrokerFully(ctx, b.ID, []string{measure.RackTrafficSetting})
+			if err != nil || json.Unmarshal([]byte(ValuesOf(r)[measure.RackTrafficSetting]), &t) != nil {
 				return
 			}
 			mu.Lock()

@@ -25,20 +25,20 @@ type TopicPartition struct {
 // String returns the name as commands take it: orders:3.
 func (p TopicPartition) String() string { return fmt.Sprintf("%s:%d", p.Topic, p.Partition) }
 
-// logName returns the name of the partition's log directory, as the texts about faults have it:
+// LogName returns the name of the partition's log directory, as the texts about faults have it:
 // orders-3.
-func (p TopicPartition) logName() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+func (p TopicPartition) LogName() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
 
 // Compare orders partitions by topic, then by number.
 func (p TopicPartition) Compare(o TopicPartition) int {
 	return cmp.Or(cmp.Compare(p.Topic, o.Topic), cmp.Compare(p.Partition, o.Partition))
 }
 
-// formatPartitions returns the log names of the first few partitions, and how many more there are.
-func formatPartitions(list []TopicPartition) string {
+// FormatPartitions returns the log names of the first few partitions, and how many more there are.
+func FormatPartitions(list []TopicPartition) string {
 	names := make([]string, len(list))
 	for i, p := range list {
-		names[i] = p.logName()
+		names[i] = p.LogName()
 	}
 	return FormatNames(names)
 }
@@ -60,10 +60,10 @@ type Reassignment struct {
 }
 
 // Target returns the replicas that the partition has when the reassignment is complete.
-func (r Reassignment) Target() []int32 { return without(r.Replicas, r.Removing) }
+func (r Reassignment) Target() []int32 { return Without(r.Replicas, r.Removing) }
 
-// without returns the members of list that are not in others.
-func without(list, others []int32) []int32 {
+// Without returns the members of list that are not in others.
+func Without(list, others []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(others, id) })
 }
 
@@ -147,13 +147,13 @@ func readStates(source stateSource) (PartitionStates, error) {
 // PartitionStates returns all partitions with their replicas. If the requests fail, for instance
 // because the cluster has no controller, it repeats them for a few seconds.
 func (c *Client) PartitionStates(ctx context.Context) (PartitionStates, error) {
-	for end := time.Now().Add(slowResponseTimeout); ; {
+	for end := time.Now().Add(SlowResponseTimeout); ; {
 		out, err := c.statesFromController(ctx)
 		var code *kerr.Error
 		if err == nil || errors.As(err, &code) && !code.Retriable || time.Now().After(end) {
 			return out, err
 		}
-		if !backoff.Sleep(ctx, retryPause) {
+		if !backoff.Sleep(ctx, RetryPause) {
 			return out, err
 		}
 	}
@@ -163,14 +163,14 @@ func (c *Client) PartitionStates(ctx context.Context) (PartitionStates, error) {
 func (c *Client) statesFromController(ctx context.Context) (PartitionStates, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{} // the brokers alone
-	response, err := request.RequestWith(ctx, c.kafka)
+	response, err := request.RequestWith(ctx, c.Kafka)
 	if err != nil {
 		return PartitionStates{}, WrapError("describe the cluster", err)
 	}
 	if response.ControllerID < 0 {
-		return PartitionStates{}, refuse("the cluster has no controller, which alone knows what is being moved")
+		return PartitionStates{}, Refuse("the cluster has no controller, which alone knows what is being moved")
 	}
-	return readStates(singleBroker{ctx, c.kafka.Broker(int(response.ControllerID))})
+	return readStates(singleBroker{ctx, c.Kafka.Broker(int(response.ControllerID))})
 }
 
 // singleBroker is a stateSource that sends all requests to one broker. The response of another
@@ -182,17 +182,17 @@ type singleBroker struct {
 }
 
 func (b singleBroker) partitions() (map[TopicPartition]Partition, error) {
-	out, _, err := listPartitions(b.ctx, b.broker)
+	out, _, err := ListPartitions(b.ctx, b.broker)
 	return out, err
 }
 
 func (b singleBroker) reassignments() (map[TopicPartition]Reassignment, error) {
-	return listReassignments(b.ctx, b.broker)
+	return ListReassignments(b.ctx, b.broker)
 }
 
-// listPartitions returns all partitions, and the brokers that are alive at the same moment. It
+// ListPartitions returns all partitions, and the brokers that are alive at the same moment. It
 // sends a request of its own, since the metadata that the client library keeps may be seconds old.
-func listPartitions(ctx context.Context, broker kmsg.Requestor) (_ map[TopicPartition]Partition, alive []int32, _ error) {
+func ListPartitions(ctx context.Context, broker kmsg.Requestor) (_ map[TopicPartition]Partition, alive []int32, _ error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = nil // all
 	response, err := request.RequestWith(ctx, broker)
@@ -215,16 +215,17 @@ func listPartitions(ctx context.Context, broker kmsg.Requestor) (_ map[TopicPart
 
 // Reassignments returns the partitions whose replicas are being changed.
 func (c *Client) Reassignments(ctx context.Context) (map[TopicPartition]Reassignment, error) {
-	return listReassignments(ctx, c.kafka)
+	return ListReassignments(ctx, c.Kafka)
 }
 
-func listReassignments(ctx context.Context, broker kmsg.Requestor) (map[TopicPartition]Reassignment, error) {
-	moves, _, err := listMoves(ctx, broker)
+// ListReassignments is [ListMoves] without the state of the balancer.
+func ListReassignments(ctx context.Context, broker kmsg.Requestor) (map[TopicPartition]Reassignment, error) {
+	moves, _, err := ListMoves(ctx, broker)
 	return moves, err
 }
 
-// listMoves returns all reassignments, and the status of the balancer if the cluster has one.
-func listMoves(ctx context.Context, broker kmsg.Requestor) (map[TopicPartition]Reassignment, *Balancer, error) {
+// ListMoves returns all reassignments, and the status of the balancer if the cluster has one.
+func ListMoves(ctx context.Context, broker kmsg.Requestor) (map[TopicPartition]Reassignment, *Balancer, error) {
 	request := kmsg.NewPtrListPartitionReassignmentsRequest()
 	admincall.Balancer.Request.Set(&request.UnknownTags)
 	request.TimeoutMillis = int32(RequestTimeout.Milliseconds())
@@ -262,7 +263,7 @@ func (s ReplicaSizes) Largest(p TopicPartition) int64 {
 // the sizes are only used for estimates.
 func (c *Client) ReplicaSizes(ctx context.Context, partitions kadm.TopicsSet) ReplicaSizes {
 	out := ReplicaSizes{}
-	all, err := c.admin.DescribeAllLogDirs(ctx, partitions)
+	all, err := c.Admin.DescribeAllLogDirs(ctx, partitions)
 	if err != nil && len(all) == 0 {
 		return out
 	}

@@ -15,34 +15,34 @@ func (c *Client) ReplicaCounts(ctx context.Context, topics ...kadm.TopicDetail) 
 	var moves map[TopicPartition]Reassignment
 	out, isAsked := make(map[string]int, len(topics)), false
 	for _, t := range topics {
-		count, isSure := replicaCount(t, moves)
+		count, isSure := ReplicaCount(t, moves)
 		if !isSure && !isAsked {
 			isAsked = true
-			moves, _ = listReassignments(ctx, c.kafka) // see above
-			count, _ = replicaCount(t, moves)
+			moves, _ = ListReassignments(ctx, c.Kafka) // see above
+			count, _ = ReplicaCount(t, moves)
 		}
 		out[t.Topic] = count
 	}
 	return out
 }
 
-// replicaCount returns the fewest replicas that a partition of a topic has at the end of its move. It is sure if one
+// ReplicaCount returns the fewest replicas that a partition of a topic has at the end of its move. It is sure if one
 // of these partitions has all replicas in sync.
-func replicaCount(t kadm.TopicDetail, moves map[TopicPartition]Reassignment) (count int, isSure bool) {
+func ReplicaCount(t kadm.TopicDetail, moves map[TopicPartition]Reassignment) (count int, isSure bool) {
 	if len(t.Partitions) == 0 {
 		return 0, true
 	}
 	count = math.MaxInt
 	for _, p := range t.Partitions {
-		n := settledCount(p, moves)
+		n := SettledCount(p, moves)
 		isSure = isSure && n >= count || n <= count && len(p.ISR) == len(p.Replicas)
 		count = min(count, n)
 	}
 	return count, isSure
 }
 
-// settledCount returns how many replicas a partition has at the end of its move.
-func settledCount(p kadm.PartitionDetail, moves map[TopicPartition]Reassignment) int {
+// SettledCount returns how many replicas a partition has at the end of its move.
+func SettledCount(p kadm.PartitionDetail, moves map[TopicPartition]Reassignment) int {
 	if move, ok := moves[TopicPartition{p.Topic, p.Partition}]; ok {
 		return len(move.Target())
 	}

@@ -9,7 +9,9 @@ import (
 
 // This file decides which changes of a topic's settings delete records.
 
-const cleanupPolicy = "cleanup.policy"
+// CleanupPolicySetting is the setting that says whether a topic is compacted, deletes old records,
+// or both.
+const CleanupPolicySetting = "cleanup.policy"
 
 // lossRule says when a change of one setting deletes records.
 type lossRule struct {

@@ -17,8 +17,8 @@ import (
 
 // This file finds the settings that brokers accept, and that a user has probably not meant.
 
-// reviewTimeout bounds the requests of a review. It only advises, and must leave time for the change.
-const reviewTimeout = 5 * time.Second
+// ReviewTimeout bounds the requests of a review. It only advises, and must leave time for the change.
+const ReviewTimeout = 5 * time.Second
 
 var settingScopes = map[kmsg.ConfigResourceType]config.Scope{
 	kmsg.ConfigResourceTypeTopic: config.Topic, kmsg.ConfigResourceTypeBroker: config.Broker, kmsg.ConfigResourceTypeGroupConfig: config.Group,
@@ -27,7 +27,7 @@ var settingScopes = map[kmsg.ConfigResourceType]config.Scope{
 // SettingWarnings returns a sentence for each value that has no effect, is probably in another unit,
 // or is replaced by a later one in changes. It leaves out what the client may not find out.
 func (c *Client) SettingWarnings(ctx context.Context, kind kmsg.ConfigResourceType, changes ...SettingChange) (warnings []string) {
-	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReviewTimeout)
 	defer cancel()
 	isKraftgo := sync.OnceValue(func() bool {
 		features, err := c.Features(ctx)
@@ -63,7 +63,7 @@ func (c *Client) SettingWarnings(ctx context.Context, kind kmsg.ConfigResourceTy
 // bucketReplicationWarnings returns what the brokers lack for replication through a bucket.
 func (c *Client) bucketReplicationWarnings(ctx context.Context) (warnings []string) {
 	const noEffect = config.ReplicationBucketEnable + "=true has no effect "
-	s, err := c.listBrokers(ctx)
+	s, err := c.ListBrokers(ctx)
 	if err != nil {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (c *Client) bucketReplicationWarnings(ctx context.Context) (warnings []stri
 		if b.Rack != "" {
 			racks[b.Rack] = true
 		}
-		if !b.isAlive() {
+		if !b.IsAlive() {
 			continue
 		}
 		// An error is no reason to warn: the owner of a topic need not be allowed to describe brokers.
@@ -98,7 +98,7 @@ func (c *Client) MirrorWarnings(ctx context.Context, r Resource, changes ...Sett
 	if r.Type != kmsg.ConfigResourceTypeTopic {
 		return nil
 	}
-	mirror := sync.OnceValue(func() string { return escape.Line(c.reportedMirror(ctx, r.Name)) })
+	mirror := sync.OnceValue(func() string { return escape.Line(c.ReportedMirror(ctx, r.Name)) })
 	for _, change := range changes {
 		k := config.Lookup(config.Topic, change.Name)
 		switch {
@@ -112,27 +112,27 @@ func (c *Client) MirrorWarnings(ctx context.Context, r Resource, changes ...Sett
 	return warnings
 }
 
-// reportedMirror returns the value of [config.MirroredBy], or "". Unlike [Client.MirrorOf], it needs
+// ReportedMirror returns the value of [config.MirroredBy], or "". Unlike mirrors.OfTopic, it needs
 // only the permission for the topic's settings.
-func (c *Client) reportedMirror(ctx context.Context, topic string) string {
+func (c *Client) ReportedMirror(ctx context.Context, topic string) string {
 	mirror, _ := c.MirrorSetting(ctx, topic)
 	return mirror
 }
 
-// MirrorSetting is [Client.MirrorOf] by the settings of the topic, which kraftgo 0.7 and newer report. Its cost does
+// MirrorSetting is mirrors.OfTopic by the settings of the topic, which kraftgo 0.7 and newer report. Its cost does
 // not grow with the mirrored topics. The result isAnswered is false if the settings could not be read.
 func (c *Client) MirrorSetting(ctx context.Context, topic string) (mirror string, isAnswered bool) {
-	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReviewTimeout)
 	defer cancel()
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	request.Resources = []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{config.MirroredBy}},
 	}
-	response, err := request.RequestWith(ctx, c.kafka)
+	response, err := request.RequestWith(ctx, c.Kafka)
 	if err != nil || len(response.Resources) == 0 {
 		return "", false
 	}
-	return valuesOf(response.Resources[0])[config.MirroredBy], response.Resources[0].ErrorCode == 0
+	return ValuesOf(response.Resources[0])[config.MirroredBy], response.Resources[0].ErrorCode == 0
 }
 
 // lossSettingOf returns the topic setting that can delete records and that k is, or whose default k is in
@@ -170,10 +170,10 @@ type settingLoss struct {
 
 // findLosses assumes the worst of values that it cannot read. A topic without a name is a new one.
 func (c *Client) findLosses(ctx context.Context, r Resource, changes []SettingChange) (losses []settingLoss) {
-	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReviewTimeout)
 	defer cancel()
 	ofBroker := sync.OnceValue(func() map[string]*string {
-		values, _ := c.anyBrokerSettings(ctx) // without them, the defaults are unknown
+		values, _ := c.AnyBrokerSettings(ctx) // without them, the defaults are unknown
 		return values
 	})
 	present := sync.OnceValue(func() map[string]*string {
@@ -202,10 +202,10 @@ func (c *Client) findLosses(ctx context.Context, r Resource, changes []SettingCh
 		if !isTopic {
 			return UnknownValue
 		}
-		if change, ok := lastChange(changes, cleanupPolicy); ok {
-			return after(cleanupPolicy, change)
+		if change, ok := lastChange(changes, CleanupPolicySetting); ok {
+			return after(CleanupPolicySetting, change)
 		}
-		return topicValue(cleanupPolicy, present())
+		return topicValue(CleanupPolicySetting, present())
 	}
 	for _, change := range changes {
 		k := config.Lookup(settingScopes[r.Type], change.Name)
@@ -225,9 +225,9 @@ func (c *Client) findLosses(ctx context.Context, r Resource, changes []SettingCh
 // That is [UnknownValue] if the client may not read the brokers' settings. Its first call sends the requests.
 func (c *Client) TopicDefaults(ctx context.Context) func(name string) string {
 	ofBroker := sync.OnceValue(func() map[string]*string {
-		ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+		ctx, cancel := context.WithTimeout(ctx, ReviewTimeout)
 		defer cancel()
-		values, _ := c.anyBrokerSettings(ctx) // without them, the defaults are unknown
+		values, _ := c.AnyBrokerSettings(ctx) // without them, the defaults are unknown
 		return values
 	})
 	return func(name string) string {

@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
-
+	"github.com/kraftgo/kraftgo/metadata/control"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -74,14 +75,14 @@ func (c *Client) reportedSettings(ctx context.Context, r Resource, names []strin
 		return nil, err
 	}
 	if isDown {
-		return nil, refuse("%s is down, and only it knows all its settings: start it first", r)
+		return nil, Refuse("%s is down, and only it knows all its settings: start it first", r)
 	}
 	response, err := requestAbout[*kmsg.DescribeConfigsResponse](ctx, c, at, doing, request)
 	if err != nil {
 		return nil, err
 	}
 	if len(response.Resources) != 1 {
-		return nil, refuse("%s: the broker did not answer about it", doing)
+		return nil, Refuse("%s: the broker did not answer about it", doing)
 	}
 	return newSettings(r, response.Resources[0])
 }
@@ -91,7 +92,7 @@ func newSettings(r Resource, answer kmsg.DescribeConfigsResponseResource) ([]Set
 	if r.Type == kmsg.ConfigResourceTypeTopic && answer.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 		return nil, refuseMissingTopic(r.Name)
 	}
-	if err := wrapCode("describe the settings of "+r.String(), answer.ErrorCode, answer.ErrorMessage); err != nil {
+	if err := WrapCode("describe the settings of "+r.String(), answer.ErrorCode, answer.ErrorMessage); err != nil {
 		return nil, err
 	}
 	out := []Setting{}
@@ -135,8 +136,8 @@ func (c *Client) CheckSettingNames(ctx context.Context, r Resource, names ...str
 	known, err := c.AllSettings(ctx, r)
 	if err == nil && r.Type == kmsg.ConfigResourceTypeBroker && r.Name == "" { // known has only the settings that are set for all brokers
 		var s Survey
-		if s, err = c.listBrokers(ctx); err == nil {
-			i := slices.IndexFunc(s.Brokers, (*Broker).isAlive)
+		if s, err = c.ListBrokers(ctx); err == nil {
+			i := slices.IndexFunc(s.Brokers, (*Broker).IsAlive)
 			if i < 0 {
 				return nil
 			}
@@ -163,9 +164,9 @@ func (c *Client) refuseMissingSetting(ctx context.Context, r Resource, name stri
 	}
 	// The table also has settings that this cluster lacks, or does not report.
 	if nearest == nil || nearest.Name == name {
-		return refuse("there is no setting %s of %s; 'kraftgo config reference' lists them all", name, r)
+		return Refuse("there is no setting %s of %s; 'kraftgo config reference' lists them all", name, r)
 	}
-	return refuse("there is no setting %s of %s; did you mean %s%s? 'kraftgo config reference' lists them all", name, r, nearest.Name, config.UnitClause(name, nearest.Name))
+	return Refuse("there is no setting %s of %s; did you mean %s%s? 'kraftgo config reference' lists them all", name, r, nearest.Name, config.UnitClause(name, nearest.Name))
 }
 
 // ChangeSettings changes settings of a resource. The broker makes either all of the changes or
@@ -194,10 +195,10 @@ func (c *Client) ChangeSettings(ctx context.Context, r Resource, changes []Setti
 		return err
 	}
 	for _, answer := range response.Resources {
-		err := wrapCode(doing, answer.ErrorCode, answer.ErrorMessage)
+		err := WrapCode(doing, answer.ErrorCode, answer.ErrorMessage)
 		if err != nil && answer.ErrorMessage != nil {
 			if k, needsRestart := config.ParseNotDynamic(*answer.ErrorMessage); needsRestart {
-				return refuse("%w. %s", err, c.adviseOnStaticSetting(ctx, k))
+				return Refuse("%w. %s", err, c.adviseOnStaticSetting(ctx, k))
 			}
 		}
 		if err != nil {
@@ -223,10 +224,10 @@ func (c *Client) adviseOnStaticSetting(ctx context.Context, k *config.Key) strin
 // text of the error begins with it.
 func requestAbout[R kmsg.Response](ctx context.Context, c *Client, at int32, doing string, request kmsg.Request) (response R, err error) {
 	if at != NoBroker {
-		response, err = requestTo[R](ctx, c, at, request)
+		response, err = RequestTo[R](ctx, c, at, request)
 		return response, WrapError(doing, err)
 	}
-	answer, err := c.kafka.Request(ctx, request)
+	answer, err := c.Kafka.Request(ctx, request)
 	if err != nil {
 		return response, WrapError(doing, err)
 	}
@@ -244,10 +245,174 @@ func (c *Client) configBroker(ctx context.Context, r Resource) (at int32, isDown
 	if err != nil {
 		return NoBroker, false, fmt.Errorf("broker %s: want the id of a broker", r.Name)
 	}
-	s, err := c.listBrokers(ctx)
+	s, err := c.ListBrokers(ctx)
 	if err != nil {
 		return NoBroker, false, err
 	}
-	at, err = chooseConfigBroker(s.Brokers, int32(id))
+	at, err = ChooseConfigBroker(s.Brokers, int32(id))
 	return at, at != int32(id), err
+}
+
+// AnyBrokerSettings returns the settings of one live broker. The settings that decide about access
+// should be the same on all brokers, so those of one are enough. If the broker does not report the
+// value of a setting, the value is nil.
+func (c *Client) AnyBrokerSettings(ctx context.Context) (map[string]*string, error) {
+	brokers, err := c.AliveBrokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(brokers) == 0 {
+		return nil, Refuse("describe the brokers' settings: no broker is alive")
+	}
+	answers, err := c.Admin.DescribeBrokerConfigs(ctx, brokers[0])
+	if err != nil {
+		return nil, WrapError("describe the brokers' settings", err)
+	}
+	out := map[string]*string{}
+	for _, a := range answers {
+		if a.Err != nil {
+			return nil, WrapAnswer("describe the settings of broker "+a.Name, a.Err, a.ErrMessage)
+		}
+		for _, s := range a.Configs {
+			out[s.Key] = s.Value
+		}
+	}
+	return out, nil
+}
+
+// topicsPerRequest is how many topics are described by one request.
+const topicsPerRequest = 500
+
+// settingsAttempts is how many times the settings of a topic are requested at most. They are
+// requested again if the brokers do not know the topic yet.
+const settingsAttempts = 8
+
+// SettingsOfTopics returns the values of the given settings of topics. If the parameter settings is
+// nil, it returns the values of all settings. Topics that this client may not describe are left
+// out. A broker may not know a new topic yet. So SettingsOfTopics requests the settings of unknown
+// topics again.
+func (c *Client) SettingsOfTopics(ctx context.Context, topics, settings []string) map[string]map[string]string {
+	out := map[string]map[string]string{}
+	for attempt := 1; ; attempt++ {
+		var unknown []string
+		for names := range slices.Chunk(topics, topicsPerRequest) {
+			unknown = append(unknown, c.addSettings(ctx, out, names, settings)...)
+		}
+		if len(unknown) == 0 || attempt == settingsAttempts {
+			return out
+		}
+		topics = unknown
+		if !backoff.Sleep(ctx, RetryPause) {
+			return out
+		}
+	}
+}
+
+// addSettings requests settings of topics from any broker, and adds them to out. It returns the
+// topics that the broker does not know.
+func (c *Client) addSettings(ctx context.Context, out map[string]map[string]string, topics, settings []string) (unknown []string) {
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range topics {
+		resource := kmsg.NewDescribeConfigsRequestResource()
+		resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeTopic, name, settings
+		request.Resources = append(request.Resources, resource)
+	}
+	response, err := RequestAnyBroker(ctx, func(ctx context.Context) (*kmsg.DescribeConfigsResponse, error) {
+		return new(*request).RequestWith(ctx, c.Kafka)
+	})
+	if err != nil {
+		return nil
+	}
+	for _, r := range response.Resources {
+		switch r.ErrorCode {
+		case 0:
+			out[r.ResourceName] = ValuesOf(r)
+		case kerr.UnknownTopicOrPartition.Code:
+			unknown = append(unknown, r.ResourceName)
+		}
+	}
+	return unknown
+}
+
+// DescribeBroker requests the settings with the given names from the broker that they belong to. If
+// names is nil, it requests all settings of the broker.
+func (c *Client) DescribeBroker(ctx context.Context, id int32, names []string) (map[string]string, error) {
+	r, err := c.DescribeBrokerFully(ctx, id, names)
+	if err != nil {
+		return nil, err
+	}
+	return ValuesOf(r), nil
+}
+
+// DescribeBrokerFully is DescribeBroker with the sources of the values.
+func (c *Client) DescribeBrokerFully(ctx context.Context, id int32, names []string) (r kmsg.DescribeConfigsResponseResource, err error) {
+	request, resource := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
+	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), names
+	request.IncludeSynonyms = true // for ValuesOf
+	request.Resources = append(request.Resources, resource)
+	response, err := RequestTo[*kmsg.DescribeConfigsResponse](ctx, c, id, request)
+	if err != nil || len(response.Resources) == 0 {
+		return r, err
+	}
+	r = response.Resources[0]
+	return r, WrapCode("describe the settings of broker "+resource.ResourceName, r.ErrorCode, r.ErrorMessage)
+}
+
+// ValuesOf returns the settings in a response that have a value and are not secret.
+func ValuesOf(r kmsg.DescribeConfigsResponseResource) map[string]string {
+	out := map[string]string{}
+	for _, s := range r.Configs {
+		if s.Value != nil && !s.IsSensitive {
+			out[s.Name] = *s.Value
+		}
+		if target := targetReplicasOf(s); target != "" {
+			out[s.Name] = target
+		}
+	}
+	return out
+}
+
+// ChooseConfigBroker returns the broker to which a request about the settings of the broker with
+// the given id is sent. If the broker with this id is alive, it is the result, since a broker of
+// Apache Kafka answers only about its own settings. If it is not alive, the result is any other
+// broker that is alive, since a broker of kraftgo answers about the settings of all brokers. The
+// result is NoBroker if no broker is alive.
+func ChooseConfigBroker(brokers []*Broker, id int32) (int32, error) {
+	chosen, registered := NoBroker, false
+	for _, b := range brokers {
+		if b.IsAlive() && (chosen == NoBroker || b.ID == id) {
+			chosen = b.ID
+		}
+		registered = registered || b.ID == id
+	}
+	if !registered {
+		return chosen, RefuseUnregistered(id)
+	}
+	return chosen, nil
+}
+
+// MinInSyncSetting is the name of a setting. Its value is how many replicas of a partition have to
+// be in sync for producers with acks=all.
+const MinInSyncSetting = "min.insync.replicas"
+
+// MinInSync requests min.insync.replicas of topics. Topics whose setting is not known are left out,
+// for example if this client is not allowed to read it.
+func (c *Client) MinInSync(ctx context.Context, topics []string) map[string]int {
+	out := map[string]int{}
+	for name, settings := range c.SettingsOfTopics(ctx, topics, []string{MinInSyncSetting}) {
+		if n, err := strconv.Atoi(settings[MinInSyncSetting]); err == nil {
+			out[name] = n
+		}
+	}
+	return out
+}
+
+// targetReplicasOf returns the real default.replication.factor of a broker that reports 1 since it is alone, or else "".
+func targetReplicasOf(s kmsg.DescribeConfigsResponseResourceConfig) string {
+	for _, synonym := range s.ConfigSynonyms {
+		if synonym.Name == control.TargetReplicasSynonym && synonym.Value != nil {
+			return *synonym.Value
+		}
+	}
+	return ""
 }

@@ -55,7 +55,7 @@ func (c *Client) CheckUnits(ctx context.Context, r Resource, changes ...SettingC
 	var refusals []error
 	for _, loss := range c.findLosses(ctx, r, changes) {
 		if isDoubtful(loss.SettingChange) {
-			refusals = append(refusals, refuse("%s. It is refused, since it can delete records. If you mean it, write %s", loss.doubt(), loss.withOwnUnit()))
+			refusals = append(refusals, Refuse("%s. It is refused, since it can delete records. If you mean it, write %s", loss.doubt(), loss.withOwnUnit()))
 		}
 	}
 	return errors.Join(refusals...)

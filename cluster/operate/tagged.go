@@ -9,25 +9,25 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/report/admincall"
 )
 
-// callController sends q to the controller in a tagged field, and returns the same field of the
+// CallController sends q to the controller in a tagged field, and returns the same field of the
 // response. isKnown is false if the response lacks that field.
-func callController[Q, A any](ctx context.Context, c *Client, doing string, call admincall.Call[Q, A], onlyDescribes bool, q Q) (out A, isKnown bool, err error) {
+func CallController[Q, A any](ctx context.Context, c *Client, doing string, call admincall.Call[Q, A], onlyDescribes bool, q Q) (out A, isKnown bool, err error) {
 	timeout := int32(RequestTimeout.Milliseconds())
 	var tags kmsg.Tags
 	if onlyDescribes {
 		request := &kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: timeout, Topics: []kmsg.ListPartitionReassignmentsRequestTopic{}}
 		call.Request.Set(&request.UnknownTags, q)
-		response, requestErr := request.RequestWith(ctx, c.kafka)
+		response, requestErr := request.RequestWith(ctx, c.Kafka)
 		if err = WrapError(doing, requestErr); err == nil {
-			tags, err = response.UnknownTags, wrapCode(doing, response.ErrorCode, response.ErrorMessage)
+			tags, err = response.UnknownTags, WrapCode(doing, response.ErrorCode, response.ErrorMessage)
 		}
 	} else {
 		request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 		request.TimeoutMillis = timeout
 		call.Request.Set(&request.UnknownTags, q)
-		response, requestErr := request.RequestWith(ctx, c.kafka)
+		response, requestErr := request.RequestWith(ctx, c.Kafka)
 		if err = WrapError(doing, requestErr); err == nil {
-			tags, err = response.UnknownTags, wrapCode(doing, response.ErrorCode, response.ErrorMessage)
+			tags, err = response.UnknownTags, WrapCode(doing, response.ErrorCode, response.ErrorMessage)
 		}
 	}
 	if err != nil {

@@ -53,7 +53,7 @@ func (c *Client) DescribeTopicsAsAllowed(ctx context.Context, names ...string) (
 }
 
 func (c *Client) describeTopics(ctx context.Context, names []string, needsSettings bool) ([]TopicDescription, error) {
-	details, err := c.lookUpTopics(ctx, names)
+	details, err := c.LookUpTopics(ctx, names)
 	if err != nil {
 		return nil, err
 	}
@@ -95,9 +95,9 @@ func (c *Client) TopicSettings(ctx context.Context, topics ...string) (map[strin
 		for _, name := range names {
 			request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 		}
-		response, err := request.RequestWith(ctx, c.kafka)
+		response, err := request.RequestWith(ctx, c.Kafka)
 		for _, name := range names {
-			errs[name] = WrapError("describe the settings of topic "+name, cmp.Or(err, errNoAnswer))
+			errs[name] = WrapError("describe the settings of topic "+name, cmp.Or(err, ErrNoAnswer))
 		}
 		if err != nil {
 			continue
@@ -153,7 +153,7 @@ func (c *Client) addEligible(ctx context.Context, topics []TopicDescription) {
 		}
 	}
 	for last := (TopicPartition{}); len(request.Topics) > 0; {
-		response, err := request.RequestWith(ctx, c.kafka)
+		response, err := request.RequestWith(ctx, c.Kafka)
 		if err != nil {
 			return
 		}

@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,7 +12,7 @@ import (
 // Topic returns what a broker knows about a topic. It is an error if the topic does not exist. The
 // request never creates the topic.
 func (c *Client) Topic(ctx context.Context, name string) (kadm.TopicDetail, error) {
-	m, err := c.admin.Metadata(ctx, name)
+	m, err := c.Admin.Metadata(ctx, name)
 	if err != nil {
 		return kadm.TopicDetail{}, WrapError("look up topic "+name, err)
 	}
@@ -36,7 +37,7 @@ type TopicSummary struct {
 
 // Topics returns all topics, including internal ones, in the order of their names.
 func (c *Client) Topics(ctx context.Context) ([]TopicSummary, error) {
-	m, err := c.allTopics(ctx)
+	m, err := c.AllTopics(ctx)
 	topics := m.Topics
 	if err != nil {
 		return nil, WrapError("list topics", err)
@@ -54,7 +55,7 @@ func (c *Client) Topics(ctx context.Context) ([]TopicSummary, error) {
 // TopicSetting returns the effective value of a topic's setting, which may be a default. It returns
 // "" if the broker does not report it.
 func (c *Client) TopicSetting(ctx context.Context, topic, name string) string {
-	configs, err := c.admin.DescribeTopicConfigs(ctx, topic)
+	configs, err := c.Admin.DescribeTopicConfigs(ctx, topic)
 	if err != nil {
 		return ""
 	}
@@ -81,7 +82,7 @@ type NewTopic struct {
 // settings. It returns for each name why the topic was not created, or nil if it was. If the topic
 // existed already, the error wraps kerr.TopicAlreadyExists.
 func (c *Client) CreateTopics(ctx context.Context, topic NewTopic, names ...string) (map[string]error, error) {
-	answers, err := c.admin.CreateTopics(ctx, topic.Partitions, topic.Replicas, topic.Configs, names...)
+	answers, err := c.Admin.CreateTopics(ctx, topic.Partitions, topic.Replicas, topic.Configs, names...)
 	if err != nil {
 		return nil, WrapError("create topics", err)
 	}
@@ -90,7 +91,7 @@ func (c *Client) CreateTopics(ctx context.Context, topic NewTopic, names ...stri
 	for _, name := range names {
 		answer, ok := answers[name]
 		if !ok {
-			out[name] = refuse("create topic %s: the broker did not answer about it", name)
+			out[name] = Refuse("create topic %s: the broker did not answer about it", name)
 			continue
 		}
 		if out[name] = WrapAnswer("create topic "+name, answer.Err, answer.ErrMessage); answer.Err == nil {
@@ -110,12 +111,12 @@ func (c *Client) AlterTopic(ctx context.Context, name string, changes []kadm.Alt
 	}
 	if len(changes) > 0 && partitions > 0 {
 		// Otherwise a command that fails could have shortened the retention.
-		if answers, _ := c.admin.ValidateUpdatePartitions(ctx, partitions, name); errors.Is(answers[name].Err, kerr.PolicyViolation) {
+		if answers, _ := c.Admin.ValidateUpdatePartitions(ctx, partitions, name); errors.Is(answers[name].Err, kerr.PolicyViolation) {
 			return WrapAnswer("add partitions to topic "+name, answers[name].Err, answers[name].ErrMessage)
 		}
 	}
 	if len(changes) > 0 {
-		answers, err := c.admin.AlterTopicConfigs(ctx, changes, name)
+		answers, err := c.Admin.AlterTopicConfigs(ctx, changes, name)
 		if err != nil {
 			return WrapError("alter topic "+name, err)
 		}
@@ -132,7 +133,7 @@ func (c *Client) AlterTopic(ctx context.Context, name string, changes []kadm.Alt
 	if len(changes) > 0 {
 		doing = "the settings were changed, but not the partitions: " + doing
 	}
-	answers, err := c.admin.UpdatePartitions(ctx, partitions, name)
+	answers, err := c.Admin.UpdatePartitions(ctx, partitions, name)
 	if err != nil {
 		return WrapError(doing, err)
 	}
@@ -146,7 +147,7 @@ func (c *Client) AlterTopic(ctx context.Context, name string, changes []kadm.Alt
 // not deleted, or nil if it was. If the topic did not exist, the error wraps
 // kerr.UnknownTopicOrPartition.
 func (c *Client) DeleteTopics(ctx context.Context, names ...string) (map[string]error, error) {
-	answers, err := c.admin.DeleteTopics(ctx, names...)
+	answers, err := c.Admin.DeleteTopics(ctx, names...)
 	if err != nil {
 		return nil, WrapError("delete topics", err)
 	}
@@ -155,12 +156,27 @@ func (c *Client) DeleteTopics(ctx context.Context, names ...string) (map[string]
 		answer, ok := answers[name]
 		switch {
 		case !ok:
-			out[name] = refuse("delete topic %s: the broker did not answer about it", name)
+			out[name] = Refuse("delete topic %s: the broker did not answer about it", name)
 		case errors.Is(answer.Err, kerr.UnknownTopicOrPartition):
-			out[name] = refuse("delete topic %s: %w", name, &codeWithText{kerr.UnknownTopicOrPartition, "it does not exist"})
+			out[name] = Refuse("delete topic %s: %w", name, &CodeWithText{kerr.UnknownTopicOrPartition, "it does not exist"})
 		default:
 			out[name] = WrapAnswer("delete topic "+name, answer.Err, answer.ErrMessage)
 		}
 	}
 	return out, nil
 }
+
+// FindCompacted returns for each topic whether it is compacted. Topics whose setting is not known
+// are left out.
+func (c *Client) FindCompacted(ctx context.Context, topics []string) map[string]bool {
+	out := map[string]bool{}
+	for name, settings := range c.SettingsOfTopics(ctx, topics, []string{CleanupPolicySetting}) {
+		if policy, ok := settings[CleanupPolicySetting]; ok {
+			out[name] = strings.Contains(policy, "compact")
+		}
+	}
+	return out
+}
+
+// TransactionTopic is the internal topic in which coordinators keep transactional ids.
+const TransactionTopic = "__transaction_state"

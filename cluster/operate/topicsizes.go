@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"strconv"
 	"sync"
 	"time"
 
@@ -25,21 +24,21 @@ type PartitionSize struct {
 
 // PartitionSizes returns the sizes of the partitions of some topics, which must exist.
 func (c *Client) PartitionSizes(ctx context.Context, topics ...string) (map[TopicPartition]PartitionSize, error) {
-	metadata, err := c.admin.Metadata(ctx, topics...)
+	metadata, err := c.Admin.Metadata(ctx, topics...)
 	if err != nil {
 		return nil, WrapError("look up the sizes of topics", err)
 	}
 	details := metadata.Topics
-	partitions := partitionsOf(details)
-	var starts, ends, firsts, latest map[TopicPartition]listedOffset
+	partitions := PartitionsOf(details)
+	var starts, ends, firsts, latest map[TopicPartition]ListedOffset
 	var calls sync.WaitGroup
-	calls.Go(func() { starts = c.listOffsets(ctx, partitions, atLogStart) })
-	calls.Go(func() { ends = c.listOffsets(ctx, partitions, atLogEnd) })
+	calls.Go(func() { starts = c.ListOffsets(ctx, partitions, AtLogStart) })
+	calls.Go(func() { ends = c.ListOffsets(ctx, partitions, AtLogEnd) })
 	// If one of the next requests fails, the other fields are still useful. Older brokers do not know the
 	// latest time, and a client may lack the right to see disks.
-	calls.Go(func() { firsts = c.listOffsets(ctx, partitions, 0) })
-	calls.Go(func() { latest = c.listOffsets(ctx, partitions, atMaxTimestamp) })
-	disks, _ := c.admin.DescribeAllLogDirs(ctx, details.TopicsSet())
+	calls.Go(func() { firsts = c.ListOffsets(ctx, partitions, 0) })
+	calls.Go(func() { latest = c.ListOffsets(ctx, partitions, atMaxTimestamp) })
+	disks, _ := c.Admin.DescribeAllLogDirs(ctx, details.TopicsSet())
 	calls.Wait()
 
 	out := map[TopicPartition]PartitionSize{}
@@ -58,16 +57,16 @@ func (c *Client) PartitionSizes(ctx context.Context, topics ...string) (map[Topi
 }
 
 // known returns the offset; nil: there was an error.
-func (l listedOffset) known() *int64 {
-	if l.err != nil {
+func (l ListedOffset) known() *int64 {
+	if l.Err != nil {
 		return nil
 	}
-	return &l.offset
+	return &l.Offset
 }
 
 // time returns the timestamp; nil: there was an error, or no record with a timestamp.
-func (l listedOffset) time() *time.Time {
-	if l.err != nil || l.timestamp < 0 {
+func (l ListedOffset) time() *time.Time {
+	if l.Err != nil || l.timestamp < 0 {
 		return nil
 	}
 	return new(time.UnixMilli(l.timestamp))
@@ -108,48 +107,4 @@ func SumTopicSizes(partitions map[TopicPartition]PartitionSize) map[string]Topic
 		out[at.Topic] = t
 	}
 	return out
-}
-
-// TopicProblems returns why clients cannot write to some partitions of a topic. Partitions with too
-// few replicas in sync refuse records of producers that wait for all replicas (acks=all). The
-// result also has the replicas that their brokers cannot compact, and those that hold back the
-// removal of tombstones.
-func (c *Client) TopicProblems(ctx context.Context, topic string) ([]Problem, error) {
-	problems, err := c.problemsOf(ctx, []string{topic}, c.minInSyncOf(ctx, topic))
-	return problems[topic], err
-}
-
-// ProblemsOfTopics is [Client.TopicProblems] for many described topics, by name.
-func (c *Client) ProblemsOfTopics(ctx context.Context, topics ...TopicDescription) (map[string][]Problem, error) {
-	var names []string
-	minInSync := map[string]int{}
-	for _, t := range topics {
-		names = append(names, t.Topic)
-		for _, s := range t.AllSettings {
-			if s.Name == minInSyncSetting && s.Value != nil {
-				minInSync[t.Topic], _ = strconv.Atoi(*s.Value) // 0: it is not known
-			}
-		}
-	}
-	return c.problemsOf(ctx, names, minInSync)
-}
-
-func (c *Client) problemsOf(ctx context.Context, topics []string, minInSync map[string]int) (map[string][]Problem, error) {
-	s, err := c.surveyTopics(ctx, topics...)
-	if err != nil {
-		return nil, err
-	}
-	var all []kadm.PartitionDetail
-	s.Topics.EachPartition(func(p kadm.PartitionDetail) { all = append(all, p) })
-	faults := c.leaderFaults(ctx, &s, all)
-	dirs := c.logDirsWith(ctx, &s, all, func(p kadm.PartitionDetail) []int32 { return p.Replicas })
-	out := map[string][]Problem{}
-	for name, t := range s.Topics {
-		problems := append(s.writeProblems(t.Partitions.Sorted(), minInSync[name]), faults[name]...)
-		for _, d := range dirs[name] {
-			problems = append(problems, d.compactionNotes()...)
-		}
-		out[name] = append(problems, removalNotes(&s, dirs[name])...)
-	}
-	return out, nil
 }

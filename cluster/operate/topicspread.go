@@ -20,7 +20,7 @@ func (c *Client) awaitTopics(ctx context.Context, partitions int, names ...strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
 	defer cancel()
-	cluster, err := c.admin.BrokerMetadata(ctx)
+	cluster, err := c.Admin.BrokerMetadata(ctx)
 	if err != nil || len(cluster.Brokers) < 2 {
 		return
 	}
@@ -33,7 +33,7 @@ func (c *Client) awaitTopics(ctx context.Context, partitions int, names ...strin
 	}
 	isDenied := func(t kmsg.MetadataResponseTopic) bool { return t.ErrorCode == kerr.TopicAuthorizationFailed.Code }
 	for brokers := cluster.Brokers; len(brokers) > 0 && ctx.Err() == nil; {
-		switch response, err := request.RequestWith(ctx, c.kafka.Broker(int(brokers[0].NodeID))); {
+		switch response, err := request.RequestWith(ctx, c.Kafka.Broker(int(brokers[0].NodeID))); {
 		case err == nil && slices.ContainsFunc(response.Topics, isDenied):
 			return
 		case err == nil && slices.ContainsFunc(response.Topics, isMissing):

@@ -22,7 +22,7 @@ func (c *Client) Tiers(ctx context.Context, topic string, configs map[string]str
 	if !isTiered(configs) {
 		return nil
 	}
-	details, _ := c.lookUpTopics(ctx, []string{topic}) // nil after an error
+	details, _ := c.LookUpTopics(ctx, []string{topic}) // nil after an error
 	out := map[int32]*PartitionTiers{}
 	for at, tiers := range c.tiersOf(ctx, details) {
 		out[at.Partition] = tiers
@@ -36,16 +36,16 @@ func isTiered(configs map[string]string) bool {
 
 // tiersOf is [Client.Tiers] for topics that are known to be tiered.
 func (c *Client) tiersOf(ctx context.Context, topics kadm.TopicDetails) map[TopicPartition]*PartitionTiers {
-	ctx, cancel := context.WithTimeout(ctx, slowResponseTimeout)
+	ctx, cancel := context.WithTimeout(ctx, SlowResponseTimeout)
 	defer cancel()
-	partitions := partitionsOf(topics)
-	starts := c.listOffsets(ctx, partitions, atLogStart)
-	locals := c.listOffsets(ctx, partitions, atLocalStart)
-	ends := c.listOffsets(ctx, partitions, atLogEnd)
+	partitions := PartitionsOf(topics)
+	starts := c.ListOffsets(ctx, partitions, AtLogStart)
+	locals := c.ListOffsets(ctx, partitions, atLocalStart)
+	ends := c.ListOffsets(ctx, partitions, AtLogEnd)
 	tiers := map[TopicPartition]*PartitionTiers{}
 	for _, at := range partitions {
-		if start, local, end := starts[at], locals[at], ends[at]; cmp.Or(start.err, local.err, end.err) == nil {
-			tiers[at] = &PartitionTiers{start.offset, local.offset, end.offset}
+		if start, local, end := starts[at], locals[at], ends[at]; cmp.Or(start.Err, local.Err, end.Err) == nil {
+			tiers[at] = &PartitionTiers{start.Offset, local.Offset, end.Offset}
 		}
 	}
 	return tiers
@@ -57,17 +57,9 @@ func (c *Client) LocalStart(ctx context.Context, at TopicPartition) (int64, erro
 	if !strings.EqualFold(c.TopicSetting(ctx, at.Topic, "remote.storage.enable"), "true") {
 		return 0, ctx.Err()
 	}
-	starts, err := c.admin.ListLocalLogStartOffsets(ctx, at.Topic)
+	starts, err := c.Admin.ListLocalLogStartOffsets(ctx, at.Topic)
 	if start, ok := starts.Lookup(at.Topic, at.Partition); ok {
-		return start.Offset, WrapError("look up the tiers of "+at.logName(), start.Err)
+		return start.Offset, WrapError("look up the tiers of "+at.LogName(), start.Err)
 	}
-	return 0, WrapError("look up the tiers of "+at.logName(), cmp.Or(err, error(kerr.UnknownTopicOrPartition)))
-}
-
-// mayBeTiered reports whether records of the replica may be in the bucket. A follower may have given up more than its leader.
-func (r brokerReplica) mayBeTiered(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, slowResponseTimeout)
-	defer cancel()
-	start, err := r.client.LocalStart(ctx, r.at)
-	return err != nil || start > 0
+	return 0, WrapError("look up the tiers of "+at.LogName(), cmp.Or(err, error(kerr.UnknownTopicOrPartition)))
 }

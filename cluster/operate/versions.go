@@ -19,29 +19,29 @@ var earlyReleases = map[int16]string{1: "0.1", 2: "0.2", 3: "0.3"}
 
 // The levels below which a cluster of an older release lacks something that the commands report on.
 const (
-	levelOfRunningSettings = 3 // running brokers accept the settings that are static in Kafka
+	LevelOfRunningSettings = 3 // running brokers accept the settings that are static in Kafka
 	levelOfSharedRemoval   = 3 // replicas agree on the removal of tombstones and markers
-	levelOfSharedMinimum   = 5 // replicas that are being added do not raise the minimum of in-sync replicas
+	LevelOfSharedMinimum   = 5 // replicas that are being added do not raise the minimum of in-sync replicas
 )
 
 // FindVersions sets Version, Release, MaxLevel and Pod of the brokers that are alive and answer. It sends
 // requests to each of them, since a broker reports only its own version.
 func (c *Client) FindVersions(ctx context.Context, brokers []*Broker) {
-	reachable := func(b *Broker) bool { return b.isAlive() && !b.Unreachable }
-	requestEachBroker(ctx, brokers, reachable, func(ctx context.Context, b *Broker) {
-		settings := c.describeSelf(ctx, b.ID, buildSetting, releaseSetting, config.PodName)
+	reachable := func(b *Broker) bool { return b.IsAlive() && !b.Unreachable }
+	RequestEachBroker(ctx, brokers, reachable, func(ctx context.Context, b *Broker) {
+		settings := c.DescribeSelf(ctx, b.ID, buildSetting, releaseSetting, config.PodName)
 		b.Pod = settings[config.PodName]
 		b.Version, b.MaxLevel = settings[buildSetting], c.maxLevel(ctx, b.ID)
 		b.Release = cmp.Or(settings[releaseSetting], earlyReleases[b.MaxLevel])
 	})
 }
 
-// describeSelf returns those of some settings that a broker reports; none after an error.
-func (c *Client) describeSelf(ctx context.Context, broker int32, names ...string) map[string]string {
+// DescribeSelf returns those of some settings that a broker reports; none after an error.
+func (c *Client) DescribeSelf(ctx context.Context, broker int32, names ...string) map[string]string {
 	request, resource := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(broker)), names
 	request.Resources = append(request.Resources, resource)
-	response, err := requestTo[*kmsg.DescribeConfigsResponse](ctx, c, broker, request)
+	response, err := RequestTo[*kmsg.DescribeConfigsResponse](ctx, c, broker, request)
 	if err != nil {
 		return nil
 	}
@@ -60,7 +60,7 @@ func (c *Client) describeSelf(ctx context.Context, broker int32, names ...string
 func (c *Client) maxLevel(ctx context.Context, broker int32) int16 {
 	request := kmsg.NewPtrApiVersionsRequest()
 	request.ClientSoftwareName, request.ClientSoftwareVersion = "kraftgo", "client"
-	if response, err := requestTo[*kmsg.ApiVersionsResponse](ctx, c, broker, request); err == nil {
+	if response, err := RequestTo[*kmsg.ApiVersionsResponse](ctx, c, broker, request); err == nil {
 		for _, f := range response.SupportedFeatures {
 			if f.Name == LevelFeature {
 				return f.MaxVersion

@@ -2,7 +2,7 @@
 
 package operate
 
-// The kinds of the problems and notes of [Health]. 'kraftgo manual troubleshooting' explains each.
+// The kinds of the problems and notes of health.Health. 'kraftgo manual troubleshooting' explains each.
 const (
 	BrokerFenced              ProblemKind = "broker-fenced"
 	BrokerUnreachable         ProblemKind = "broker-unreachable"

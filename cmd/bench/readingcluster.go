@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
@@ -161,7 +162,7 @@ func (c *readCluster) grow(size int) error {
 		if err := c.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
 			return err
 		}
-		var acls []operate.ACL
+		var acls []access.ACL
 		for _, name := range names {
 			granted, err := syntax.ACLWords{Words: []string{strings.Replace(name, "topic", "user", 1), "read", "topic", name}}.ACLs()
 			if err != nil {
@@ -169,7 +170,7 @@ func (c *readCluster) grow(size int) error {
 			}
 			acls = append(acls, granted...)
 		}
-		if err := operate.NewClient(c.client).AddACLs(ctx, acls...); err != nil {
+		if err := access.AddACLs(ctx, operate.NewClient(c.client), acls...); err != nil {
 			return err
 		}
 		c.client.PurgeTopicsFromClient(names...) // or the client would ask for their metadata during a measurement

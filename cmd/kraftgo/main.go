@@ -3,7 +3,7 @@
 //
 // The commands are in the folder internal. Its package root puts them together, and each package
 // whose name ends in cmd has a family of them. They read flags, print tables and ask the user. The
-// requests to a cluster are mostly in package cluster/operate.
+// requests to a cluster are mostly in cluster/operate and the packages below it.
 //
 // Exit codes:
 //

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/e2e/chaos"
 )
 
@@ -100,7 +101,7 @@ func (s *sites) degradeBrokers(disk string) {
 
 func (s *sites) awaitProblem(kind operate.ProblemKind) {
 	s.await("health has "+string(kind), func() bool {
-		h, err := operate.NewClient(s.client).Health(s.ctx)
+		h, err := health.Get(s.ctx, operate.NewClient(s.client))
 		return err == nil && slices.ContainsFunc(slices.Concat(h.Problems, h.Notes), func(p operate.Problem) bool { return p.Kind == kind })
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 )
 
 // createOnFirst creates a topic whose partition 0 is on the first node, and returns its id.
@@ -96,7 +97,7 @@ func (s *sites) storeShareGroup() {
 	write(8, 10)
 	time.Sleep(time.Second) // the leader stores why the letters cannot be written
 	s.await("three records are in flight, and two letters pending", func() bool {
-		g, _ := operate.NewClient(s.client).DescribeGroup(s.ctx, operate.Group{Group: "workers", Type: operate.ShareGroup})
-		return len(g.Offsets) == 1 && g.Offsets[0].Problem != "" && *g.Offsets[0].Share == operate.ShareRecords{Waiting: 3, InFlight: 3, Dead: 2, DeadPending: 2}
+		g, _ := groups.Describe(s.ctx, operate.NewClient(s.client), groups.Group{Group: "workers", Type: groups.ShareGroup})
+		return len(g.Offsets) == 1 && g.Offsets[0].Problem != "" && *g.Offsets[0].Share == groups.ShareRecords{Waiting: 3, InFlight: 3, Dead: 2, DeadPending: 2}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 )
 
 // storeWithOrderedQueue fills one node and its bucket with what level 7 has added.
@@ -94,7 +95,7 @@ func (s *sites) storeOrderedQueue() {
 			}
 		}
 		fetch.Topics[0].Partitions[0].AcknowledgementBatches = next
-		g, _ := operate.NewClient(s.client).DescribeGroup(s.ctx, operate.Group{Group: "shipping", Type: operate.ShareGroup}) // await asks again
+		g, _ := groups.Describe(s.ctx, operate.NewClient(s.client), groups.Group{Group: "shipping", Type: groups.ShareGroup}) // await asks again
 		if len(g.Offsets) != 1 || g.Offsets[0].Share == nil || g.Offsets[0].Share.Blocked == nil {
 			return false
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 )
 
 // The tests recognize these addresses in the stored data, and do not connect to them.
@@ -198,7 +199,7 @@ func (s *sites) storeMirrors() {
 	_, err = admin.DeleteTopic(s.ctx, "stopped")
 	must(err)
 	hasState := func(name string) bool {
-		m, _ := here.Mirror(s.ctx, name)
+		m, _ := mirrors.Get(s.ctx, here, name)
 		return len(m.TopicStates) == 1 && string(m.TopicStates[0].State) == name
 	}
 
@@ -206,7 +207,7 @@ func (s *sites) storeMirrors() {
 	s.place("switching", 2)
 	must(s.nodes[2].end(syscall.SIGTERM))
 	ctx, cancel := context.WithCancel(s.ctx)
-	_, _ = here.FailOver(ctx, "switching", operate.CutOverOptions{OnWait: func([]string) { cancel() }}) // the state is checked below
+	_, _ = mirrors.FailOver(ctx, here, "switching", mirrors.CutOverOptions{OnWait: func([]string) { cancel() }}) // the state is checked below
 	cancel()
 	s.nodes[2] = s.start("start", "second", siteHost)
 	for _, name := range states {

@@ -27,6 +27,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
 
@@ -50,7 +51,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	w.addUser("nobody")
 	w.addUser("viewer", "describe topic orders")
 	w.addUser("somebody", "read topic hidden-prefix*")
-	w.check(w.cluster.SetQuotas(w.ctx, map[string]*string{"user": new("limited")}, map[string]float64{"consumer_byte_rate": 1e6}))
+	w.check(access.SetQuotas(w.ctx, w.cluster, map[string]*string{"user": new("limited")}, map[string]float64{"consumer_byte_rate": 1e6}))
 	admin, nobody, viewer, stranger := w.logIn("admin", w.password), w.logIn("nobody", userPassword), w.logIn("viewer", userPassword), w.newUser(w.url)
 	w.addUser(leastUser)
 	least := w.logIn(leastUser, userPassword)
@@ -221,7 +222,7 @@ func TestLoginsEndAndAreLimited(t *testing.T) {
 	if first, second := sessions[0].do("/", nil).path, sessions[1].do("/", nil).path; first != "/login" || second != "/" {
 		t.Errorf("after nine logins, the first two sessions lead to %s and %s; want only the first ended", first, second)
 	}
-	w.check(w.cluster.DeletePassword(w.ctx, "alice", "SCRAM-SHA-256"))
+	w.check(access.DeletePassword(w.ctx, w.cluster, "alice", "SCRAM-SHA-256"))
 	wait.Until(t, "the broker refuses the user", func() bool { return !w.accepts("alice", userPassword) })
 	if r := sessions[8].do("/topics", nil); r.path != "/login" {
 		t.Errorf("a removed user gets %s, want /login", r.path)

@@ -16,6 +16,11 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
+	"github.com/kraftgo/kraftgo/cluster/operate/transactions"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -146,17 +151,17 @@ func (w *world) groupActions() []action {
 		{kind: "alter-group", page: withQuery("/group", "name", hostileGroup), row: "consumer.session.timeout.ms", form: values("value", "50s"), needs: "kraftgo",
 			isDone: w.hasSetting(kmsg.ConfigResourceTypeGroupConfig, hostileGroup, "consumer.session.timeout.ms", "50000 group")},
 		{kind: "delete-group", page: withQuery("/group", "name", hostileGroup), confirm: hostileGroup, isDone: func() bool {
-			exists, _, err := w.cluster.GroupExists(w.ctx, hostileGroup)
+			exists, _, err := groups.Exists(w.ctx, w.cluster, hostileGroup)
 			return err == nil && !exists
 		}},
 		{kind: "kick", page: withQuery("/group", "name", hostileMember), row: "client" + hostile, confirm: hostileMember,
 			prepare: func() { member, _ = w.join(hostileMember, "orders").GroupMetadata() },
 			isDone: func() bool {
-				members, err := w.cluster.FindMembers(w.ctx, hostileMember)
-				return err == nil && !slices.ContainsFunc(members, func(m operate.GroupMember) bool { return m.Member == member || member == "" })
+				members, err := groups.FindMembers(w.ctx, w.cluster, hostileMember)
+				return err == nil && !slices.ContainsFunc(members, func(m groups.GroupMember) bool { return m.Member == member || member == "" })
 			}},
 		{kind: "abort", page: "/transactions", row: hostileTxn, confirm: hostileTxn, prepare: func() { w.openTransaction(hostileTxn, "single") }, isDone: func() bool {
-			list, err := w.cluster.DescribeTransactions(w.ctx, hostileTxn)
+			list, err := transactions.Describe(w.ctx, w.cluster, hostileTxn)
 			return err == nil && !list[0].State.IsOpen()
 		}},
 		{kind: "abort-hanging", page: "/transactions", confirm: "single", needs: "kraftgo", prepare: w.hangTransaction, isDone: func() bool {
@@ -174,7 +179,9 @@ func (w *world) fillQueue() {
 	w.produce(&kgo.Record{Topic: "jobs", Key: []byte("job" + hostile), Value: []byte("poison" + hostile), Headers: []kgo.RecordHeader{{Key: "own"}}}, &kgo.Record{Topic: "jobs"}, &kgo.Record{Topic: "jobs"})
 	w.check(w.cluster.ChangeSettings(w.ctx, operate.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: hostileShare},
 		[]operate.SettingChange{{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")}}))
-	w.eventually("the group has a start", func() error { return w.cluster.StartShareGroup(w.ctx, hostileShare, operate.Position{}, "jobs") })
+	w.eventually("the group has a start", func() error {
+		return groups.StartShareGroup(w.ctx, w.cluster, hostileShare, operate.Position{}, "jobs")
+	})
 	c := w.client(kgo.ShareGroup(hostileShare), kgo.ConsumeTopics("jobs"), kgo.ShareMaxRecords(3), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(20*time.Millisecond))
 	records := c.PollRecords(w.ctx, 3).Records()
 	if len(records) != 3 {
@@ -213,16 +220,16 @@ func (w *world) hangTransactionAt(sequence wire.Sequence) {
 
 func (w *world) securityActions() []action {
 	credentials := func() int {
-		users, err := w.cluster.Users(w.ctx, hostileUser)
+		users, err := access.Users(w.ctx, w.cluster, hostileUser)
 		w.check(err)
-		return len(append(users, operate.User{})[0].Credentials)
+		return len(append(users, access.User{})[0].Credentials)
 	}
 	acls := func() string {
-		list, err := w.cluster.ACLs(w.ctx, operate.ACLFilter{Principal: "User:" + hostileUser})
+		list, err := access.ACLs(w.ctx, w.cluster, access.ACLFilter{Principal: "User:" + hostileUser})
 		return fmt.Sprint(len(list), err)
 	}
 	quotas := func() string {
-		list, err := w.cluster.Quotas(w.ctx)
+		list, err := access.ListQuotas(w.ctx, w.cluster)
 		return fmt.Sprint(list, err)
 	}
 	const second = "another long password"
@@ -244,7 +251,7 @@ func (w *world) brokerActions() []action {
 		{kind: "elect", page: "/brokers", prepare: func() {
 			p := w.partitions("single")[0]
 			other := p.Replicas[0] + p.Replicas[1] - p.Leader
-			w.check(w.cluster.MoveReplicas(w.ctx, []operate.Assignment{{Topic: "single", Replicas: []int32{other, p.Leader}}}, operate.MoveOptions{}, nil))
+			w.check(moves.MoveReplicas(w.ctx, w.cluster, []moves.Assignment{{Topic: "single", Replicas: []int32{other, p.Leader}}}, moves.Options{}, nil))
 			wait.Until(w.T, "another replica is preferred", func() bool { return w.partitions("single")[0].Replicas[0] == other })
 		}, isDone: func() bool { p := w.partitions("single")[0]; return p.Leader == p.Replicas[0] }},
 		{kind: "cancel-moves", page: "/brokers", prepare: func() {
@@ -255,17 +262,17 @@ func (w *world) brokerActions() []action {
 				w.produce(&kgo.Record{Topic: "slow", Value: value})
 			}
 			from := w.partitions("slow")[0].Leader
-			w.check(w.cluster.MoveReplicas(w.ctx, []operate.Assignment{{Topic: "slow", Replicas: []int32{from%3 + 1}}}, operate.MoveOptions{BytesPerSecond: 1000}, nil))
+			w.check(moves.MoveReplicas(w.ctx, w.cluster, []moves.Assignment{{Topic: "slow", Replicas: []int32{from%3 + 1}}}, moves.Options{BytesPerSecond: 1000}, nil))
 		}, isDone: func() bool { return !w.isMoving() }},
 		{kind: "drain", page: "/brokers?brokers.sort=-broker", confirm: "3", prepare: func() {
-			_, _, err := w.cluster.RemoveThrottles(w.ctx)
+			_, _, err := moves.RemoveThrottles(w.ctx, w.cluster)
 			w.check(err)
 		}, isDone: func() bool { b := w.broker3(); return b.ID == 3 && b.Cordoned && b.ReplicaCount == 0 }},
 		{kind: "uncordon", page: "/brokers", isDone: func() bool { b := w.broker3(); return b.ID == 3 && !b.Cordoned }},
 		{kind: "balance", page: "/brokers", prepare: func() {
 			w.eventually("a plan gives broker 3 replicas", func() error {
-				plan, err := w.cluster.PlanMoves(w.ctx, operate.Goals{Spread: true, Racks: true})
-				if err == nil && !slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return slices.Contains(m.To, 3) }) {
+				plan, err := moves.PlanMoves(w.ctx, w.cluster, moves.Goals{Spread: true, Racks: true})
+				if err == nil && !slices.ContainsFunc(plan.Moves, func(m moves.Move) bool { return slices.Contains(m.To, 3) }) {
 					err = fmt.Errorf("it gets none: %q", plan.Problems)
 				}
 				return err
@@ -282,8 +289,8 @@ func (w *world) startMirror() {
 	source.createTopic("rescued", 1, 1)
 	source.produce(&kgo.Record{Topic: "copied", Value: []byte("first")}, &kgo.Record{Topic: "rescued", Value: []byte("first")})
 	source.openTransaction(hostileTxn, "rescued")
-	w.check(source.cluster.SetPassword(w.ctx, hostileUser, userPassword, operate.Credential{Mechanism: operate.ScramSHA256, Iterations: 4096}))
-	_, err := w.cluster.CreateMirror(w.ctx, "old", operate.MirrorOptions{Servers: []string{source.nodes[0].Client()}, Groups: regexp.QuoteMeta(hostileGroup)}, map[string]string{}, false)
+	w.check(access.SetPassword(w.ctx, source.cluster, hostileUser, userPassword, access.Credential{Mechanism: access.ScramSHA256, Iterations: 4096}))
+	_, err := mirrors.Create(w.ctx, w.cluster, "old", mirrors.Options{Servers: []string{source.nodes[0].Client()}, Groups: regexp.QuoteMeta(hostileGroup)}, map[string]string{}, false)
 	w.check(err)
 	wait.Until(w.T, "the mirror has all records", func() bool { return w.offset(operate.AtEnd, "copied") == 1 && w.offset(operate.AtEnd, "rescued") == 2 })
 }
@@ -291,19 +298,19 @@ func (w *world) startMirror() {
 func (w *world) mirrorActions() []action {
 	const page = "/mirror?name=old"
 	// is reports the state of the mirror, or of one of its topics.
-	is := func(topic string, state operate.MirrorState) func() bool {
+	is := func(topic string, state mirrors.State) func() bool {
 		return func() bool {
-			m, err := w.cluster.Mirror(w.ctx, "old")
-			return err == nil && (topic == "" && m.State == state || slices.ContainsFunc(m.TopicStates, func(t operate.MirrorTopic) bool { return t.Topic == topic && t.State == state }))
+			m, err := mirrors.Get(w.ctx, w.cluster, "old")
+			return err == nil && (topic == "" && m.State == state || slices.ContainsFunc(m.TopicStates, func(t mirrors.Topic) bool { return t.Topic == topic && t.State == state }))
 		}
 	}
 	return []action{
-		{kind: "pause-mirror", page: page, needs: "kraftgo", prepare: w.startMirror, isDone: is("", operate.MirrorPaused)},
-		{kind: "resume-mirror", page: page, needs: "kraftgo", isDone: is("", operate.MirrorFollowing)},
-		{kind: "cut-over", page: page, row: "copied", confirm: "old", needs: "kraftgo", isDone: is("copied", operate.MirrorCutOver)},
-		{kind: "fail-over", page: page, confirm: "old", needs: "kraftgo", isDone: is("rescued", operate.MirrorFailedOver)},
+		{kind: "pause-mirror", page: page, needs: "kraftgo", prepare: w.startMirror, isDone: is("", mirrors.StatePaused)},
+		{kind: "resume-mirror", page: page, needs: "kraftgo", isDone: is("", mirrors.StateFollowing)},
+		{kind: "cut-over", page: page, row: "copied", confirm: "old", needs: "kraftgo", isDone: is("copied", mirrors.StateCutOver)},
+		{kind: "fail-over", page: page, confirm: "old", needs: "kraftgo", isDone: is("rescued", mirrors.StateFailedOver)},
 		{kind: "delete-mirror", page: page, confirm: "old", needs: "kraftgo", isDone: func() bool {
-			list, err := w.cluster.Mirrors(w.ctx)
+			list, err := mirrors.List(w.ctx, w.cluster)
 			return err == nil && len(list) == 0
 		}},
 	}

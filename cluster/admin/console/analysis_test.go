@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
@@ -60,12 +61,12 @@ func TestAnalysesOfTwoAnonymousBrowsersBothEnd(t *testing.T) {
 	w.createTopic("small", 1, 1)
 	w.write("small", 7)
 	console := map[string]*string{"client-id": new("kraftgo-console")}
-	w.check(w.cluster.SetQuotas(w.ctx, console, map[string]float64{"consumer_byte_rate": 1_000_000}))
+	w.check(access.SetQuotas(w.ctx, w.cluster, console, map[string]float64{"consumer_byte_rate": 1_000_000}))
 	w.awaitMetadata()
 	first.wantText(first.do("/topics/large/analysis", values()), http.StatusOK, "Analyzing")
 	second := w.newUser(w.url)
 	second.do("/topics/small/analysis", values())
-	w.check(w.cluster.SetQuotas(w.ctx, console, map[string]float64{"consumer_byte_rate": 1e12}))
+	w.check(access.SetQuotas(w.ctx, w.cluster, console, map[string]float64{"consumer_byte_rate": 1e12}))
 	first.want("/topics/large/analysis", "Records 60 ")
 	second.want("/topics/small/analysis", "Records 7 ")
 	first.see("/topics/large/analysis?run=dropped", "this analysis is gone")

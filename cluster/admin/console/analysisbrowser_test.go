@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
@@ -59,7 +60,7 @@ func TestBrowserAnalyzesATopicWithTheUsersRights(t *testing.T) {
 	acls, err := syntax.ACLWords{Words: strings.Fields("reader read topic orders")}.ACLs()
 	w.check(err)
 	w.grant("reader", "describe topic orders")
-	_, err = w.cluster.RemoveACLs(w.ctx, acls...)
+	_, err = access.RemoveACLs(w.ctx, w.cluster, acls...)
 	w.check(err)
 	w.awaitMetadata()
 	b.open(page)
@@ -81,7 +82,7 @@ func TestBrowserFollowsAndStopsAnAnalysis(t *testing.T) {
 		w.check(plain.ProduceSync(w.ctx, &kgo.Record{Topic: "orders", Key: []byte("big"), Value: value}).FirstErr())
 	}
 	console := map[string]*string{"client-id": new("kraftgo-console")}
-	w.check(w.cluster.SetQuotas(w.ctx, console, map[string]float64{"consumer_byte_rate": 1_000_000}))
+	w.check(access.SetQuotas(w.ctx, w.cluster, console, map[string]float64{"consumer_byte_rate": 1_000_000}))
 	w.awaitMetadata()
 	b := w.openBrowser()
 	b.open("/topics/orders/analysis")
@@ -93,6 +94,6 @@ func TestBrowserFollowsAndStopsAnAnalysis(t *testing.T) {
 	}
 	b.submit("#range form", values())
 	b.want("Analyzing", "of 60 offsets")
-	w.check(w.cluster.SetQuotas(w.ctx, console, map[string]float64{"consumer_byte_rate": 1e12}))
+	w.check(access.SetQuotas(w.ctx, w.cluster, console, map[string]float64{"consumer_byte_rate": 1e12}))
 	b.want("the whole topic", "big\t60\t100.0%")
 }

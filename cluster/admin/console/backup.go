@@ -13,25 +13,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 )
 
 const backupURL = "/backup"
 
-// backupTopics is the result of [operate.Client.BackupTopics].
+// backupTopics is the result of [backups.Topics].
 type backupTopics struct {
 	deleted  []backupstatus.DeletedTopic
 	restores []backupstatus.TopicRestore
 }
 
-// backupStatus is like [operate.Client.BackupStatus], but its error distinguishes a missing right from a
-// cluster that does not know backups, which is [operate.ErrNoBackups].
+// backupStatus is like [health.BackupStatus], but its error distinguishes a missing right from a
+// cluster that does not know backups, which is [backups.ErrNoBackups].
 func (s *session) backupStatus(ctx context.Context) (backupstatus.Status, error) {
-	status, err := s.cluster.BackupStatus(ctx)
+	status, err := health.BackupStatus(ctx, s.cluster)
 	if err == nil {
 		return status, nil
 	}
-	if _, _, listErr := s.cluster.BackupTopics(ctx, ""); listErr != nil {
+	if _, _, listErr := backups.Topics(ctx, s.cluster, ""); listErr != nil {
 		return status, listErr
 	}
 	_, settingsErr := s.cluster.Settings(ctx, operate.Resource{Type: kmsg.ConfigResourceTypeBroker})
@@ -54,14 +56,14 @@ func timeCell(t time.Time) cell { return cell{Text: formatSecond(t), number: flo
 func backupPage(v *visit) {
 	status := shared(v.backupStatus)
 	topics := shared(func(ctx context.Context) (t backupTopics, err error) {
-		t.deleted, t.restores, err = v.cluster.BackupTopics(ctx, "")
+		t.deleted, t.restores, err = backups.Topics(ctx, v.cluster, "")
 		return t, err
 	})
 	// ifOn leaves a part out if the summary says that there is no backup. After other errors of the status the part
 	// still loads, since the lists of topics need fewer rights.
 	ifOn := func(load func(context.Context) (*content, error)) func(context.Context) (*content, error) {
 		return func(ctx context.Context) (*content, error) {
-			if s, err := status(ctx); errors.Is(err, operate.ErrNoBackups) || err == nil && !s.IsOn {
+			if s, err := status(ctx); errors.Is(err, backups.ErrNoBackups) || err == nil && !s.IsOn {
 				return &content{IsMissing: true}, nil
 			}
 			return load(ctx)
@@ -77,7 +79,7 @@ func backupPage(v *visit) {
 
 func (v *visit) backupSummary(s backupstatus.Status, err error) (*content, error) {
 	switch {
-	case errors.Is(err, operate.ErrNoBackups):
+	case errors.Is(err, backups.ErrNoBackups):
 		return &content{Text: "A backup needs kraftgo 0.4 or newer. This cluster runs Apache Kafka or an older kraftgo."}, nil
 	case err != nil:
 		return nil, err

@@ -13,6 +13,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 )
 
@@ -29,7 +31,7 @@ func withBackup(t *testing.T, settings map[string]string) map[string]string {
 
 func (w *world) mark(name string) {
 	w.Helper()
-	w.eventually("a point is marked", func() error { _, err := w.cluster.MarkPoint(w.ctx, name); return err })
+	w.eventually("a point is marked", func() error { _, err := backups.MarkPoint(w.ctx, w.cluster, name); return err })
 }
 
 // stallRestore begins a restore that waits until it is cancelled. It puts directories in the places of the bucket's
@@ -44,20 +46,20 @@ func (w *world) stallRestore(topic, as string) {
 			w.check(os.Mkdir(pack, 0o700))
 		}
 	}
-	_, err = w.cluster.RestoreTopic(w.ctx, topic, backupstatus.TopicOptions{As: as, Point: "before-" + as})
+	_, err = backups.RestoreTopic(w.ctx, w.cluster, topic, backupstatus.TopicOptions{As: as, Point: "before-" + as})
 	w.check(err)
 }
 
 func (w *world) backupActions() []action {
 	hasMark := func(want bool) func() bool {
 		return func() bool {
-			s, err := w.cluster.BackupStatus(w.ctx)
+			s, err := health.BackupStatus(w.ctx, w.cluster)
 			return err == nil && slices.ContainsFunc(s.Marks, func(m backupstatus.Mark) bool { return m.Name == "drill" }) == want
 		}
 	}
 	is := func(topic string, state backupstatus.RestoreState) func() bool {
 		return func() bool {
-			_, list, _ := w.cluster.BackupTopics(w.ctx, topic) // empty after an error
+			_, list, _ := backups.Topics(w.ctx, w.cluster, topic) // empty after an error
 			return len(list) == 1 && list[0].State == state
 		}
 	}
@@ -143,8 +145,8 @@ func TestACancellationDoesNotEndALaterRestore(t *testing.T) {
 	w.stallRestore("t", "copy")
 	u.want("/backup", "copy waiting t", "broker 1")
 	review := u.do(u.linkOf(action{kind: "cancel-restore", page: "/backup"}), nil)
-	w.check(w.cluster.CancelTopicRestore(w.ctx, "copy"))
-	_, err := w.cluster.RestoreTopic(w.ctx, "t", backupstatus.TopicOptions{As: "copy", Point: "before-copy"})
+	w.check(backups.CancelTopicRestore(w.ctx, w.cluster, "copy"))
+	_, err := backups.RestoreTopic(w.ctx, w.cluster, "t", backupstatus.TopicOptions{As: "copy", Point: "before-copy"})
 	w.check(err)
 	u.wantText(u.do("/apply", applyForm(review, "")), http.StatusUnprocessableEntity, "this restore is not running")
 	u.want("/backup", "copy waiting t", "it was cancelled")
@@ -161,7 +163,7 @@ func TestTroubleOfTheBackupIsLinkedAndWarnedOf(t *testing.T) {
 		return os.WriteFile(w.bucket, nil, 0o600)
 	})
 	wait.Until(t, "the cluster reports the failure", func() bool {
-		h, _ := w.cluster.Health(w.ctx) // empty after an error
+		h, _ := health.Get(w.ctx, w.cluster) // empty after an error
 		return slices.ContainsFunc(h.Problems, func(p operate.Problem) bool { return p.Kind == operate.BackupFailing })
 	})
 	if r := u.want("/", "the newest consistent point of the backup is"); !strings.Contains(r.body, `<a href="/backup">Show the details`) {

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -22,7 +24,7 @@ import (
 func (s *session) optionalBackupStatus(ctx context.Context) (backupstatus.Status, error) {
 	status, err := s.backupStatus(ctx)
 	switch {
-	case errors.Is(err, operate.ErrNoBackups):
+	case errors.Is(err, backups.ErrNoBackups):
 		return status, err
 	case err == nil && !status.IsOn:
 		return status, errors.New("this cluster has no backup; the Backup page says how to turn one on")
@@ -53,7 +55,7 @@ func planMark(ctx context.Context, v *visit, form url.Values) (*change, error) {
 		button:  "Mark a restore point", next: backupURL, Command: v.command("bucket mark", []string{name}),
 	}
 	c.apply = func(ctx context.Context) error {
-		m, err := v.cluster.MarkPoint(ctx, name)
+		m, err := backups.MarkPoint(ctx, v.cluster, name)
 		c.Done = fmt.Sprintf("The consistent restore point %d of %s has the mark %s.", m.Number, formatSecond(m.Time), name)
 		return err
 	}
@@ -69,13 +71,13 @@ func planUnmark(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	return &change{
 		summary: "The mark will be removed. Restore points that are older than the backup retention window, and that no other mark keeps, are then permanently deleted.",
 		button:  "Remove mark", confirm: name, Done: "The mark " + name + " was removed.", next: backupURL, Command: v.command("bucket unmark", []string{name}),
-		apply: func(ctx context.Context) error { return v.cluster.UnmarkPoint(ctx, name) },
+		apply: func(ctx context.Context) error { return backups.UnmarkPoint(ctx, v.cluster, name) },
 	}, err
 }
 
 // findDeleted returns the deleted topic with a name and an id; nil if the backup has none that the user may see.
 func (s *session) findDeleted(ctx context.Context, topic, id string) (*backupstatus.DeletedTopic, error) {
-	list, _, err := s.cluster.BackupTopics(ctx, topic)
+	list, _, err := backups.Topics(ctx, s.cluster, topic)
 	if i := slices.IndexFunc(list, func(d backupstatus.DeletedTopic) bool { return d.Topic == topic && d.ID == id }); i >= 0 {
 		return &list[i], nil
 	}
@@ -101,14 +103,14 @@ func planUndelete(ctx context.Context, v *visit, form url.Values) (*change, erro
 			name, d.Topic, formatSecond(d.DeletedAt), counted(d.Partitions, "partition")),
 		button: "Undelete", Done: restoreBegun(name), next: backupURL, Command: v.command("topic undelete", []string{d.Topic}, flags...),
 		apply: func(ctx context.Context) error {
-			_, err := v.cluster.UndeleteTopic(ctx, d.Topic, o)
+			_, err := backups.UndeleteTopic(ctx, v.cluster, d.Topic, o)
 			return err
 		},
 	}
 	if d.State == backupstatus.Incomplete {
 		c.notes = []string{"The topic may lack its last records: a leader could not upload them after the deletion."}
 	}
-	return c, v.cluster.CheckUndelete(ctx, d.Topic, o)
+	return c, backups.CheckUndelete(ctx, v.cluster, d.Topic, o)
 }
 
 func restoreBegun(topic string) string {
@@ -178,24 +180,24 @@ func planRestore(ctx context.Context, v *visit, form url.Values) (*change, error
 		summary: fmt.Sprintf("Topic %s will be created as a copy of %s, from %s. The copy gets retention.ms=-1, and no group offsets. Topic %[2]s stays as it is.", o.As, topic, when),
 		button:  "Restore a copy", Done: restoreBegun(o.As), next: backupURL, Command: v.command("topic restore", []string{topic}, flags...),
 		apply: func(ctx context.Context) error {
-			_, err := v.cluster.RestoreTopic(ctx, topic, o)
+			_, err := backups.RestoreTopic(ctx, v.cluster, topic, o)
 			return err
 		},
 		basis: o.As, // the reviewed time is applied, also if it was given as a time ago
-	}, v.cluster.CheckRestore(ctx, topic, o)
+	}, backups.CheckRestore(ctx, v.cluster, topic, o)
 }
 
 func planCancelRestore(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	topic, id := v.param("topic"), v.param("id")
 	// The cluster cancels by name, and a later restore may have the same name.
-	r, err := v.cluster.TopicRestore(ctx, id)
+	r, err := backups.TopicRestore(ctx, v.cluster, id)
 	if err == nil && (r.ID != id || r.Topic != topic || r.State != backupstatus.Running) {
 		err = errors.New("this restore is not running; the Backup page shows how it has ended")
 	}
 	return &change{
 		summary: "The restore will end without a topic, and the brokers delete what they have copied. The backup stays as it is, so you can begin again.",
 		button:  "Cancel the restore", Done: "The restore of topic " + topic + " was cancelled.", next: backupURL, Command: v.command("topic restore", []string{topic}, "--cancel"),
-		apply: func(ctx context.Context) error { return v.cluster.CancelTopicRestore(ctx, topic) },
+		apply: func(ctx context.Context) error { return backups.CancelTopicRestore(ctx, v.cluster, topic) },
 	}, err
 }
 
@@ -211,7 +213,7 @@ func (s *session) protectionOf(ctx context.Context, topic string) protection {
 	ctx, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
 	defer cancel()
 	status, err := s.backupStatus(ctx)
-	if errors.Is(err, operate.ErrNoBackups) || err == nil && !status.IsOn {
+	if errors.Is(err, backups.ErrNoBackups) || err == nil && !status.IsOn {
 		return protection{reason: "the cluster has no backup"}
 	}
 	settings, settingsErr := s.cluster.Settings(ctx, topicResource(topic))
@@ -265,12 +267,12 @@ func (s *session) reportDeletion(ctx context.Context, c *change, t kadm.TopicDet
 	switch d, err := s.findDeleted(ctx, t.Topic, wire.TopicID(t.ID).String()); {
 	case d != nil:
 		c.DoneLink = link{Text: "Undelete", URL: undeleteURL(*d)}
-		if risk := s.cluster.UndeleteRisk(ctx); risk != "" {
+		if risk := health.UndeleteRisk(ctx, s.cluster); risk != "" {
 			c.Done += " What the backup has of it can be undeleted until " + formatSecond(d.KeptUntil) + ". Records may be lost, since " + risk + "."
 		} else {
 			c.Done += " It can be undeleted until " + formatSecond(d.KeptUntil) + "."
 		}
-	case err == nil || errors.Is(err, operate.ErrNoBackups):
+	case err == nil || errors.Is(err, backups.ErrNoBackups):
 		c.Done += " It cannot be undeleted."
 	default:
 		c.Done, c.DoneLink = c.Done+" The console cannot tell whether it can be undeleted.", link{Text: "Open the Backup page", URL: backupURL}

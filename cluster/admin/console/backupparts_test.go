@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 )
 
@@ -26,7 +26,7 @@ func TestTheSummaryOfTheBackupShowsRareStates(t *testing.T) {
 			t.Errorf("the summary has %q %d times, want once: %s, error %v", want, n, shown, err)
 		}
 	}
-	if c, err := v.backupSummary(backupstatus.Status{}, operate.ErrNoBackups); err != nil || !strings.Contains(c.Text, "Apache Kafka") {
+	if c, err := v.backupSummary(backupstatus.Status{}, backups.ErrNoBackups); err != nil || !strings.Contains(c.Text, "Apache Kafka") {
 		t.Errorf("the summary of a cluster that does not know backups is %+v with error %v, want a text that says so", c, err)
 	}
 }

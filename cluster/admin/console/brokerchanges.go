@@ -10,10 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 )
 
 // movesChange returns the change that begins the moves of a plan.
-func (v *visit) movesChange(plan operate.Plan, command string) *change {
+func (v *visit) movesChange(plan moves.Plan, command string) *change {
 	if len(plan.Moves) == 0 {
 		return &change{summary: "No partition has to move.", notes: plan.Problems}
 	}
@@ -32,22 +33,22 @@ func (v *visit) movesChange(plan operate.Plan, command string) *change {
 		summary: fmt.Sprintf("The replicas of %s will change, with %s to copy. All reassignments start at once; the command can do a few at a time, with --watch.", counted(len(plan.Moves), "partition"), operate.FormatBytes(plan.Bytes())),
 		notes:   plan.Problems, preview: t, button: "Start reassignments", Done: "The reassignments have started.", next: "/brokers", Command: command,
 		apply: func(ctx context.Context) error {
-			return v.cluster.MoveReplicas(ctx, plan.Assignments(), operate.MoveOptions{IsPlanned: true}, nil)
+			return moves.MoveReplicas(ctx, v.cluster, plan.Assignments(), moves.Options{IsPlanned: true}, nil)
 		},
 		// Sizes and rates decide which moves are planned, and traffic changes them.
 		stillHolds: func(ctx context.Context) (bool, error) {
 			now, err := v.cluster.PartitionStates(ctx)
-			return !slices.ContainsFunc(plan.Moves, now.IsOutdated), err
+			return !slices.ContainsFunc(plan.Moves, func(m moves.Move) bool { return moves.IsOutdated(now, m) }), err
 		},
 	}
 }
 
 func planBalance(ctx context.Context, v *visit, _ url.Values) (*change, error) {
-	plan, err := v.cluster.PlanMoves(ctx, operate.Goals{Spread: true, Racks: true})
+	plan, err := moves.PlanMoves(ctx, v.cluster, moves.Goals{Spread: true, Racks: true})
 	c := v.movesChange(plan, v.command("reassign plan", nil, "--spread --racks --out plan.json")+" &&\n"+v.command("reassign apply", []string{"plan.json"}))
 	if b, _ := v.cluster.Balancer(ctx); b != nil { // nil after an error
 		leftAlone := slices.DeleteFunc(b.LeftAlone, func(topic string) bool {
-			return !slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return m.Topic == topic })
+			return !slices.ContainsFunc(plan.Moves, func(m moves.Move) bool { return m.Topic == topic })
 		})
 		if len(leftAlone) > 0 {
 			c.notes = append(c.notes, "The plan moves topics that were assigned by hand or have balance=never: "+operate.FormatNames(leftAlone))
@@ -66,7 +67,7 @@ func planDrain(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan, staying, err := v.cluster.PlanDrain(ctx, id)
+	plan, staying, err := moves.PlanDrain(ctx, v.cluster, id)
 	if err != nil {
 		return nil, err
 	}
@@ -83,8 +84,8 @@ func planDrain(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	}
 	c.stillHolds, c.basis = nil, []any{replicasAfter, staying}
 	c.apply = func(ctx context.Context) error {
-		err := v.cluster.Drain(ctx, id, operate.MoveOptions{}, nil)
-		if incomplete, ok := errors.AsType[*operate.IncompleteDrainError](err); ok {
+		err := moves.Drain(ctx, v.cluster, id, moves.Options{}, nil)
+		if incomplete, ok := errors.AsType[*moves.IncompleteDrainError](err); ok {
 			c.Done = fmt.Sprintf("Broker %d is cordoned. %v.", id, incomplete)
 			return nil
 		}
@@ -100,7 +101,7 @@ func planUncordon(ctx context.Context, v *visit, _ url.Values) (*change, error) 
 	}
 	return &change{
 		summary: "The broker will get new replicas again.", button: "Uncordon", Done: fmt.Sprintf("Broker %d is not cordoned any more.", id), next: "/brokers",
-		Command: v.command("node uncordon", []string{itoa(id)}), apply: func(ctx context.Context) error { return v.cluster.Uncordon(ctx, id) },
+		Command: v.command("node uncordon", []string{itoa(id)}), apply: func(ctx context.Context) error { return moves.Uncordon(ctx, v.cluster, id) },
 	}, err
 }
 
@@ -120,7 +121,7 @@ func planElect(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	}
 	c := &change{summary: "The preferred replica will lead " + counted(len(t.Rows), "partition") + " again.", preview: t, button: "Elect", next: "/brokers", Command: v.command("topic elect", nil, "--all")}
 	c.apply = func(ctx context.Context) error {
-		result, err := v.cluster.ElectLeaders(ctx, partitions, false)
+		result, err := moves.ElectLeaders(ctx, v.cluster, partitions, false)
 		if c.Done = "Elected " + counted(result.Elected, "leader") + "."; err != nil {
 			return err
 		}
@@ -130,14 +131,14 @@ func planElect(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 }
 
 func planCancelMoves(ctx context.Context, v *visit, _ url.Values) (*change, error) {
-	moves, err := v.cluster.MovesUnderWay(ctx)
-	if len(moves) == 0 {
+	underWay, err := moves.UnderWay(ctx, v.cluster)
+	if len(underWay) == 0 {
 		return &change{summary: "No partition is being reassigned."}, err
 	}
 	t, partitions := newTable("", "Topic", "#Partition", "Adding", "#Copied"), kadm.TopicsSet{}
-	changesOf := func(m operate.MoveStatus) string { return fmt.Sprint(m.Adding, m.Removing) }
+	changesOf := func(m moves.MoveStatus) string { return fmt.Sprint(m.Adding, m.Removing) }
 	reviewed := map[operate.TopicPartition]string{}
-	for _, m := range moves {
+	for _, m := range underWay {
 		t.add(text(m.Topic), plainNumber(m.Partition), text(operate.FormatIDs(m.Adding)), size(m.Copied))
 		partitions.Add(m.Topic, m.Partition)
 		reviewed[operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}] = changesOf(m)
@@ -148,16 +149,16 @@ func planCancelMoves(ctx context.Context, v *visit, _ url.Values) (*change, erro
 	}
 	// Some moves of a large reassignment end during every review, which must not keep the user from cancelling the rest.
 	c.stillHolds = func(ctx context.Context) (bool, error) {
-		now, err := v.cluster.MovesUnderWay(ctx)
-		return len(now) > 0 && !slices.ContainsFunc(now, func(m operate.MoveStatus) bool {
+		now, err := moves.UnderWay(ctx, v.cluster)
+		return len(now) > 0 && !slices.ContainsFunc(now, func(m moves.MoveStatus) bool {
 			before, ok := reviewed[operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}]
 			return ok && before != changesOf(m)
 		}), err
 	}
 	c.apply = func(ctx context.Context) error {
-		n, err := v.cluster.CancelMoves(ctx, partitions)
+		n, err := moves.Cancel(ctx, v.cluster, partitions)
 		c.Done = "Cancelled " + counted(n, "reassignment") + "."
-		if ended := len(moves) - n; ended > 0 {
+		if ended := len(underWay) - n; ended > 0 {
 			c.Done += " " + counted(ended, "other") + " had ended since the review."
 		}
 		return err

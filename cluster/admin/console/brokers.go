@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 )
 
 func brokersPage(v *visit) {
@@ -84,7 +85,7 @@ func (v *visit) rackTraffic(ctx context.Context, brokers []*operate.Broker) []fa
 }
 
 func (v *visit) moves(ctx context.Context) (*content, error) {
-	moves, err := v.cluster.MovesUnderWay(ctx)
+	moves, err := moves.UnderWay(ctx, v.cluster)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/fetch"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
@@ -31,7 +33,7 @@ const (
 func deadLettersURL(group string) string { return withParams("/dead-letters", "group", group) }
 
 // newRecordReader returns a reader with the limits of a scanner. Its user must have a turn of reads.
-func (s *session) newRecordReader() operate.RecordReader {
+func (s *session) newRecordReader() fetch.RecordReader {
 	topics := map[string]kadm.TopicDetail{}
 	return func(ctx context.Context, at operate.TopicPartition, from, end int64, visit func(*kgo.Record) bool) (err error) {
 		t, ok := topics[at.Topic]
@@ -60,7 +62,7 @@ func (s *session) newRecordReader() operate.RecordReader {
 }
 
 // withLetters calls use with a turn of reads, and with the console's reader in the letters.
-func (s *session) withLetters(ctx context.Context, letters operate.DeadLetters, use func(operate.DeadLetters) error) error {
+func (s *session) withLetters(ctx context.Context, letters queues.DeadLetters, use func(queues.DeadLetters) error) error {
 	if !s.console.reads.take(ctx) {
 		return errBusy
 	}
@@ -81,7 +83,7 @@ func deadLettersPage(v *visit) {
 var letterColumns = []string{"Time (UTC)", "Origin", "#Deliveries", "Key", "Value", "Sent", "Reason", ""}
 
 // letterRow returns the cells of letterColumns, without the last one. The query may be nil.
-func letterRow(l operate.DeadLetter, q *tableQuery) []cell {
+func letterRow(l queues.DeadLetter, q *tableQuery) []cell {
 	key, value := cell{}, cell{Text: "not copied", Tone: "muted"}
 	if l.Record != nil {
 		key, value = q.dataCell(l.Record.Key, 60, "mono"), q.dataCell(l.Record.Value, 120, "mono")
@@ -104,7 +106,7 @@ func letterRow(l operate.DeadLetter, q *tableQuery) []cell {
 }
 
 // decodeLetter returns a letter with a decoded copy of its record.
-func (d *decoder) decodeLetter(ctx context.Context, l operate.DeadLetter) operate.DeadLetter {
+func (d *decoder) decodeLetter(ctx context.Context, l queues.DeadLetter) queues.DeadLetter {
 	if l.Record != nil {
 		l.Record = &kgo.Record{Topic: d.topic, Key: l.Record.Key, Value: l.Record.Value, Headers: l.Record.Headers}
 		d.decodeAs(ctx, l.Record, chosenFormats{asGuessed, asGuessed})
@@ -113,7 +115,7 @@ func (d *decoder) decodeLetter(ctx context.Context, l operate.DeadLetter) operat
 }
 
 func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
-	letters, err := v.cluster.FindDeadLetters(ctx, v.param("group"), operate.DeadLetterQuery{})
+	letters, err := queues.FindDeadLetters(ctx, v.cluster, v.param("group"), queues.DeadLetterQuery{})
 	if err != nil {
 		return nil, err
 	}
@@ -134,13 +136,13 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 	d, release := v.takeDecoder(letters.Topic)
 	defer release()
 	unread := 0
-	add := func(l operate.DeadLetter) {
+	add := func(l queues.DeadLetter) {
 		again := changeURL("resend", "group", letters.Group, "partition", itoa(l.Partition), "offset", itoa(l.Offset))
 		c.Table.add(append(letterRow(d.decodeLetter(ctx, l), q), links(link{Text: "Send again", URL: again}))...)
 	}
-	err = v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
-		var uncopied []operate.DeadLetter
-		err := v.cluster.EachDeadLetter(ctx, letters, func(l operate.DeadLetter) bool {
+	err = v.withLetters(ctx, letters, func(letters queues.DeadLetters) error {
+		var uncopied []queues.DeadLetter
+		err := queues.EachDeadLetter(ctx, v.cluster, letters, func(l queues.DeadLetter) bool {
 			if l.IsCopied {
 				add(l)
 			} else {
@@ -150,8 +152,8 @@ func (v *visit) deadLetterList(ctx context.Context) (*content, error) {
 		})
 		// Each origin costs a fetch, so the newest come first.
 		slices.Reverse(uncopied)
-		slices.SortStableFunc(uncopied, func(a, b operate.DeadLetter) int { return cmp.Compare(b.Timestamp, a.Timestamp) })
-		origins, begin := v.cluster.NewOrigins(letters), time.Now()
+		slices.SortStableFunc(uncopied, func(a, b queues.DeadLetter) int { return cmp.Compare(b.Timestamp, a.Timestamp) })
+		origins, begin := queues.NewOrigins(v.cluster, letters), time.Now()
 		copied := len(c.Table.Rows)
 		for _, l := range uncopied {
 			if time.Since(begin) < maxOriginTime {
@@ -186,7 +188,7 @@ func resendFields(_ context.Context, v *visit) ([]field, error) {
 }
 
 // readLetterQuery returns the letter that the URL names, or else those of the form, and the flags that say the same.
-func (v *visit) readLetterQuery(form url.Values) (q operate.DeadLetterQuery, flags []string, err error) {
+func (v *visit) readLetterQuery(form url.Values) (q queues.DeadLetterQuery, flags []string, err error) {
 	places := map[string]string{"from": form.Get("from"), "until": form.Get("until")}
 	if v.param("offset") != "" {
 		partition, offset, err := v.recordParams()
@@ -221,7 +223,7 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 	if err = cmp.Or(err, partitionerErr); err != nil {
 		return nil, err
 	}
-	resend := operate.Resend{Target: strings.TrimSpace(form.Get("target")), IsAgain: form.Get("again") != "", Partitioner: partitioner}
+	resend := queues.Resend{Target: strings.TrimSpace(form.Get("target")), IsAgain: form.Get("again") != "", Partitioner: partitioner}
 	if flags = append(flags, partitionerFlags...); resend.IsAgain {
 		flags = append(flags, "--again")
 	}
@@ -231,7 +233,7 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 		}
 		flags = append(flags, flag("to-topic", resend.Target))
 	}
-	letters, err := v.cluster.FindDeadLetters(ctx, group, query)
+	letters, err := queues.FindDeadLetters(ctx, v.cluster, group, query)
 	if err != nil {
 		return nil, err
 	}
@@ -252,9 +254,9 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 	c.topics = append(c.topics, letters.Topic)
 	c.summary = counted(result.Sent, "record") + " will be written to " + targets + ". The dead letters stay, and are marked as sent."
 	c.apply = func(ctx context.Context) error {
-		return v.withLetters(ctx, letters, func(letters operate.DeadLetters) error {
-			resend.OnTarget = func(topic string) operate.KeyPlacer { return v.newKeyPlacer(ctx, topic, nil) }
-			result, err := v.cluster.ResendDeadLetters(ctx, letters, resend)
+		return v.withLetters(ctx, letters, func(letters queues.DeadLetters) error {
+			resend.OnTarget = func(topic string) queues.KeyPlacer { return v.newKeyPlacer(ctx, topic, nil) }
+			result, err := queues.ResendDeadLetters(ctx, v.cluster, letters, resend)
 			if c.Done = "Sent " + counted(result.Sent, "record") + " to " + targets + "."; result.Unsendable > 0 {
 				c.Done += " " + counted(result.Unsendable, "letter") + " could not be sent."
 			}
@@ -269,7 +271,7 @@ func planResend(ctx context.Context, v *visit, form url.Values) (*change, error)
 }
 
 // previewResend sets the preview of a change, its notes, and the topics that get records.
-func (v *visit) previewResend(ctx context.Context, c *change, letters operate.DeadLetters, resend operate.Resend) (result operate.ResendResult, err error) {
+func (v *visit) previewResend(ctx context.Context, c *change, letters queues.DeadLetters, resend queues.Resend) (result queues.ResendResult, err error) {
 	const maxNotes = 10
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -278,7 +280,7 @@ func (v *visit) previewResend(ctx context.Context, c *change, letters operate.De
 	defer release()
 	seen, unsendable := 0, 0
 	resend.IsDryRun = true
-	resend.OnLetter = func(l operate.DeadLetter) {
+	resend.OnLetter = func(l queues.DeadLetter) {
 		switch seen++; {
 		case seen > maxResentLetters:
 			cancel()
@@ -290,12 +292,12 @@ func (v *visit) previewResend(ctx context.Context, c *change, letters operate.De
 		}
 	}
 	resend.OnWarning = func(warning string) { c.notes = append(c.notes, "Warning: "+warning+".") }
-	resend.OnTarget = func(topic string) operate.KeyPlacer {
+	resend.OnTarget = func(topic string) queues.KeyPlacer {
 		c.topics = append(c.topics, topic)
 		return v.newKeyPlacer(ctx, topic, &c.notes)
 	}
-	err = v.withLetters(ctx, letters, func(letters operate.DeadLetters) (err error) {
-		result, err = v.cluster.ResendDeadLetters(ctx, letters, resend)
+	err = v.withLetters(ctx, letters, func(letters queues.DeadLetters) (err error) {
+		result, err = queues.ResendDeadLetters(ctx, v.cluster, letters, resend)
 		return err
 	})
 	if seen > maxResentLetters {

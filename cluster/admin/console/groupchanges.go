@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 )
 
 func resetFields(context.Context, *visit) ([]field, error) {
@@ -23,19 +24,19 @@ func resetFields(context.Context, *visit) ([]field, error) {
 }
 
 // parseResetTarget returns where the form moves the offsets, and the flag that says the same.
-func parseResetTarget(form url.Values) (operate.OffsetReset, string, error) {
+func parseResetTarget(form url.Values) (groups.OffsetReset, string, error) {
 	if strings.TrimSpace(form.Get("shift")) == "" {
 		to, word, err := parsePosition(form.Get("to"))
-		return operate.OffsetReset{To: &to}, flag("to", word), err
+		return groups.OffsetReset{To: &to}, flag("to", word), err
 	}
 	shift, err := strconv.ParseInt(strings.TrimSpace(form.Get("shift")), 10, 64)
 	switch {
 	case strings.TrimSpace(form.Get("to")) != "":
-		return operate.OffsetReset{}, "", errors.New("give either a position or a shift")
+		return groups.OffsetReset{}, "", errors.New("give either a position or a shift")
 	case err != nil || shift == 0:
-		return operate.OffsetReset{}, "", fmt.Errorf("shift: %q is not a whole number other than 0", form.Get("shift"))
+		return groups.OffsetReset{}, "", fmt.Errorf("shift: %q is not a whole number other than 0", form.Get("shift"))
 	}
-	return operate.OffsetReset{Shift: shift}, flag("shift", itoa(shift)), nil
+	return groups.OffsetReset{Shift: shift}, flag("shift", itoa(shift)), nil
 }
 
 func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) {
@@ -54,12 +55,12 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	if topic := strings.TrimSpace(form.Get("topic")); topic != "" {
 		reset.Topics, topics = []string{topic}, flag("topic", topic)
 	}
-	plan, err := v.cluster.PlanOffsetReset(ctx, group, reset)
+	plan, err := groups.PlanOffsetReset(ctx, v.cluster, group, reset)
 	changes := plan.Changes
 	if err == nil && len(changes) == 0 {
 		return nil, errors.New("no partition is chosen: check the partition, or name a topic")
 	}
-	isShare := g.Type == operate.ShareGroup
+	isShare := g.Type == groups.ShareGroup
 	t := newTable("", "Topic", "#Partition", "#Committed", "#Afterwards", "Effect")
 	for _, c := range changes {
 		effect := cell{Text: "none", Tone: "muted"}
@@ -78,7 +79,7 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	c := &change{
 		summary: "The group's offsets will be replaced.", preview: t, button: "Reset offsets", confirm: group, Done: "The offsets of " + counted(len(changes), "partition") + " were reset.",
 		next: groupCell(group).URL, Command: v.command("group reset", []string{group}, append(flags, topics, target, "--yes")...),
-		apply: func(ctx context.Context) error { return v.cluster.ResetOffsets(ctx, group, changes) },
+		apply: func(ctx context.Context) error { return groups.ResetOffsets(ctx, v.cluster, group, changes) },
 	}
 	if unchanged := plan.DescribeUnchanged(); unchanged != "" {
 		c.notes = []string{unchanged + "."}
@@ -99,20 +100,20 @@ func planReset(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := v.cluster.CheckReset(ctx, group); err != nil {
+	if err := groups.CheckReset(ctx, v.cluster, group); err != nil {
 		return nil, refusalWithPreview{err, t}
 	}
 	return c, nil
 }
 
 // withOffsets returns a group with only those of its partitions in which it has an offset.
-func (s *session) withOffsets(ctx context.Context, group string) (operate.GroupDescription, error) {
+func (s *session) withOffsets(ctx context.Context, group string) (groups.GroupDescription, error) {
 	g, err := s.findGroup(ctx, group)
 	if err != nil {
-		return operate.GroupDescription{}, err
+		return groups.GroupDescription{}, err
 	}
-	d, err := s.cluster.DescribeGroup(ctx, g)
-	d.Offsets = slices.DeleteFunc(d.Offsets, func(p operate.GroupPartition) bool { return p.Committed == nil })
+	d, err := groups.Describe(ctx, s.cluster, g)
+	d.Offsets = slices.DeleteFunc(d.Offsets, func(p groups.GroupPartition) bool { return p.Committed == nil })
 	return d, err
 }
 
@@ -132,7 +133,7 @@ func planDeleteOffsets(ctx context.Context, v *visit, form url.Values) (*change,
 		return nil, err
 	}
 	head, setting := "#Committed", "their auto.offset.reset"
-	if d.Type == operate.ShareGroup {
+	if d.Type == groups.ShareGroup {
 		head, setting = "#Start", "its share.auto.offset.reset"
 	}
 	t := newTable("", "Topic", "#Partition", head, "#Lag")
@@ -150,7 +151,7 @@ func planDeleteOffsets(ctx context.Context, v *visit, form url.Values) (*change,
 		summary: "The group's offsets in this topic will be deleted. If its consumers read the topic again, they begin where " + setting + " says.",
 		preview: t, button: "Delete offsets", confirm: group, topics: []string{topic}, Done: "The offsets in topic " + topic + " were deleted.",
 		next: groupCell(group).URL, Command: v.command("group delete", []string{group}, flag("topic", topic)),
-		apply: func(ctx context.Context) error { return v.cluster.DeleteOffsets(ctx, group, topic) },
+		apply: func(ctx context.Context) error { return groups.DeleteOffsets(ctx, v.cluster, group, topic) },
 		basis: committed,
 	}
 	if len(t.Rows) == len(d.Offsets) && len(d.Members) == 0 { // a coordinator may delete a group that has nothing left
@@ -165,7 +166,7 @@ func planKick(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	if len(names) == 0 {
 		flags = []string{"--all"}
 	}
-	members, err := v.cluster.FindMembers(ctx, group, names...)
+	members, err := groups.FindMembers(ctx, v.cluster, group, names...)
 	if len(members) == 0 {
 		return &change{summary: "The group has no members."}, err
 	}
@@ -178,7 +179,7 @@ func planKick(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	return &change{
 		summary: "These members will be removed, and others get their partitions. A member that is alive joins again.", preview: t, button: "Kick", confirm: group,
 		Done: "Removed " + counted(len(members), "member") + ".", next: groupCell(group).URL, Command: v.command("group kick", append([]string{group}, names...), flags...),
-		apply: func(ctx context.Context) error { return v.cluster.Kick(ctx, group, members) },
+		apply: func(ctx context.Context) error { return groups.Kick(ctx, v.cluster, group, members) },
 		basis: ids,
 	}, err
 }
@@ -188,15 +189,15 @@ func planDeleteGroup(ctx context.Context, v *visit, _ url.Values) (*change, erro
 	if err != nil {
 		return nil, err
 	}
-	d, err := v.cluster.DescribeMembers(ctx, g)
+	d, err := groups.DescribeMembers(ctx, v.cluster, g)
 	summary := "The group will be deleted with its offsets. If its consumers come back, they begin where their auto.offset.reset says."
-	if g.Type == operate.ShareGroup {
+	if g.Type == groups.ShareGroup {
 		summary = "The group will be deleted with the state of its records; its settings and dead letters stay. If its consumers come back, they begin where its share.auto.offset.reset says."
 	}
 	return &change{
 		summary: summary, button: "Delete group", confirm: g.Group, Done: "Group " + g.Group + " was deleted.", next: "/groups", Command: v.command("group delete", []string{g.Group}),
 		apply: func(ctx context.Context) error {
-			answers, err := v.cluster.DeleteGroups(ctx, g.Group)
+			answers, err := groups.Delete(ctx, v.cluster, g.Group)
 			return cmp.Or(err, answers[g.Group])
 		},
 	}, cmp.Or(err, d.CheckDeletion())

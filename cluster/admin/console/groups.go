@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 )
 
 func groupCell(name string) cell { return cell{Text: name, URL: withParams("/group", "name", name)} }
@@ -37,10 +38,10 @@ func (v *visit) groupList(ctx context.Context) (*content, error) {
 	if err != nil {
 		return nil, err
 	}
-	groups, notes := v.listGroups(ctx, m.Brokers)
-	notes = append(notes, v.addCommitted(ctx, groups, m.Topics)...)
+	listed, notes := v.listGroups(ctx, m.Brokers)
+	notes = append(notes, v.addCommitted(ctx, listed, m.Topics)...)
 	read := kadm.TopicDetails{}
-	for _, g := range groups {
+	for _, g := range listed {
 		for at := range g.committed {
 			read[at.Topic] = m.Topics[at.Topic]
 		}
@@ -49,19 +50,19 @@ func (v *visit) groupList(ctx context.Context) (*content, error) {
 	f.starts, f.ends, f.notes = v.bounds(ctx, read, false)
 	t := newTable("There are no groups that you may see. A group appears when its first consumer joins.", "Group", "Type", "State", "Topics", "~#Members", "#Lag", "~#Behind")
 	byName := map[string]*listedGroup{}
-	for _, g := range groups {
+	for _, g := range listed {
 		topics := map[string]bool{}
 		for at := range g.committed {
 			topics[at.Topic] = true
 		}
 		kind := string(g.Type)
-		if g.Type == operate.ClassicGroup && g.Protocol != "" && g.Protocol != "consumer" {
+		if g.Type == groups.ClassicGroup && g.Protocol != "" && g.Protocol != "consumer" {
 			kind += " (" + g.Protocol + ")"
 		}
 		byName[g.Group.Group] = g
 		t.add(text(g.Group.Group), text(kind), groupState(g.State), nameList(slices.Sorted(maps.Keys(topics))), unknown, f.lagCell(g, ""), unknown)
 	}
-	if slices.ContainsFunc(groups, func(g *listedGroup) bool { return g.Type == operate.ShareGroup }) {
+	if slices.ContainsFunc(listed, func(g *listedGroup) bool { return g.Type == groups.ShareGroup }) {
 		addShareColumns(t)
 	}
 	t.complete = func(ctx context.Context, rows [][]cell) { v.completeGroups(ctx, rows, byName) }
@@ -73,7 +74,7 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 	const name, members, lag, behind = 0, 4, 5, 6
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	var shown, unsettled []operate.Group
+	var shown, unsettled []groups.Group
 	for _, row := range rows {
 		g := byName[row[name].Text].Group
 		row[name], shown = groupCell(g.Group), append(shown, g)
@@ -82,7 +83,7 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 			row[behind] = age(0)
 		}
 		// Members may have partitions of a topic in which the group has no offset yet.
-		if !isCaughtUp || g.Type == operate.ShareGroup || !strings.EqualFold(g.State, "empty") {
+		if !isCaughtUp || g.Type == groups.ShareGroup || !strings.EqualFold(g.State, "empty") {
 			unsettled = append(unsettled, g)
 		}
 	}
@@ -90,16 +91,16 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 	var call sync.WaitGroup
 	call.Go(func() {
 		defer v.console.survive(nil)
-		counts, _ = v.cluster.CountMembers(ctx, shown...) // has those that are known
+		counts, _ = groups.CountMembers(ctx, v.cluster, shown...) // has those that are known
 	})
-	lags, _ := v.cluster.Lags(ctx, unsettled...) // likewise
+	lags, _ := groups.Lags(ctx, v.cluster, unsettled...) // likewise
 	call.Wait()
 	for i, row := range rows {
 		if n, ok := counts[shown[i].Group]; ok {
 			row[members] = count(n)
 		}
 		l, ok := lags[shown[i].Group]
-		if shown[i].Type == operate.ShareGroup {
+		if shown[i].Type == groups.ShareGroup {
 			copy(row[behind+1:], shareCells(l.Share))
 		}
 		switch {
@@ -112,7 +113,7 @@ func (v *visit) completeGroups(ctx context.Context, rows [][]cell, byName map[st
 }
 
 // lagCell returns the lag of a group, which is never a bare number if it lacks some partitions.
-func lagCell(l operate.GroupLag) cell {
+func lagCell(l groups.GroupLag) cell {
 	c := count(l.Records)
 	switch c.isPartial = l.IsPartial || l.Uncommitted > 0; {
 	case l.HasNoOffsets, l.IsPartial && l.Records == 0:
@@ -129,7 +130,7 @@ func lagCell(l operate.GroupLag) cell {
 }
 
 // behindCell is lagCell for the age of the oldest unread record.
-func behindCell(l operate.GroupLag) cell {
+func behindCell(l groups.GroupLag) cell {
 	c := age(l.BehindMillis)
 	switch {
 	case l.HasNoOffsets, l.IsBehindUnknown:
@@ -141,38 +142,38 @@ func behindCell(l operate.GroupLag) cell {
 }
 
 // findGroup returns the group with a name. The brokers list only groups that the user may describe.
-func (s *session) findGroup(ctx context.Context, name string) (operate.Group, error) {
+func (s *session) findGroup(ctx context.Context, name string) (groups.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
 	defer cancel()
 	m, err := s.brokers(ctx)
 	if err != nil {
-		return operate.Group{}, err
+		return groups.Group{}, err
 	}
-	groups, notes := s.listGroups(ctx, m.Brokers)
-	if i := slices.IndexFunc(groups, func(g *listedGroup) bool { return g.Group.Group == name }); i >= 0 {
-		return groups[i].Group, nil
+	listed, notes := s.listGroups(ctx, m.Brokers)
+	if i := slices.IndexFunc(listed, func(g *listedGroup) bool { return g.Group.Group == name }); i >= 0 {
+		return listed[i].Group, nil
 	}
-	return operate.Group{}, fmt.Errorf("%s", strings.Join(append([]string{"There is no group of this name that you may describe."}, notes...), " "))
+	return groups.Group{}, fmt.Errorf("%s", strings.Join(append([]string{"There is no group of this name that you may describe."}, notes...), " "))
 }
 
 // describeGroup returns a group with its lag in records and in time.
-func (s *session) describeGroup(ctx context.Context, g operate.Group) (operate.GroupDescription, error) {
-	d, err := s.cluster.DescribeGroup(ctx, g)
+func (s *session) describeGroup(ctx context.Context, g groups.Group) (groups.GroupDescription, error) {
+	d, err := groups.Describe(ctx, s.cluster, g)
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 		defer cancel()
-		_ = s.cluster.AddBehindMillis(ctx, []operate.GroupDescription{d}) // the times stay unknown
+		_ = groups.AddBehindMillis(ctx, s.cluster, []groups.GroupDescription{d}) // the times stay unknown
 	}
 	return d, err
 }
 
 func groupPage(v *visit) {
 	name := v.param("name")
-	listed := shared(func(ctx context.Context) (operate.Group, error) { return v.findGroup(ctx, name) })
-	described := shared(func(ctx context.Context) (operate.GroupDescription, error) {
+	listed := shared(func(ctx context.Context) (groups.Group, error) { return v.findGroup(ctx, name) })
+	described := shared(func(ctx context.Context) (groups.GroupDescription, error) {
 		g, err := listed(ctx)
 		if err != nil {
-			return operate.GroupDescription{}, err
+			return groups.GroupDescription{}, err
 		}
 		return v.describeGroup(ctx, g)
 	})
@@ -189,7 +190,7 @@ func groupPage(v *visit) {
 }
 
 // groupSettings lists the settings that concern a group's type. Many users may see a group, but not these.
-func (v *visit) groupSettings(ctx context.Context, g operate.Group) (*content, error) {
+func (v *visit) groupSettings(ctx context.Context, g groups.Group) (*content, error) {
 	c, err := v.settingsOf(ctx, groupResource(g.Group), func(setting string) string { return changeURL("alter-group", "group", g.Group, "setting", setting) })
 	if err != nil {
 		return &content{Text: "They cannot be shown: " + explain(v.withGrants("describe-configs group GROUP", nil, err))}, nil
@@ -197,21 +198,21 @@ func (v *visit) groupSettings(ctx context.Context, g operate.Group) (*content, e
 	c.Table.Rows = slices.DeleteFunc(c.Table.Rows, func(row []cell) bool {
 		concerned, _, _ := strings.Cut(strings.TrimPrefix(row[0].Text, "kraftgo."), ".")
 		if concerned == "errors" {
-			concerned = string(operate.ShareGroup)
+			concerned = string(groups.ShareGroup)
 		}
-		return !row[3].IsBadge() && concerned != string(g.Type) && (g.Type != operate.ClassicGroup || concerned != string(operate.ConsumerGroup))
+		return !row[3].IsBadge() && concerned != string(g.Type) && (g.Type != groups.ClassicGroup || concerned != string(groups.ConsumerGroup))
 	})
-	if g.Type == operate.ClassicGroup {
+	if g.Type == groups.ClassicGroup {
 		c.Text = "These apply once the group's consumers use group.protocol=consumer."
 	}
 	return c, nil
 }
 
-func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*content, error) {
+func (v *visit) groupSummary(ctx context.Context, d groups.GroupDescription) (*content, error) {
 	lag := d.Lag()
 	records, behind := v.watch.noteGroup(d, true)
 	oldest := "Age of the oldest unread record"
-	if d.Type == operate.ShareGroup { // a record counts until it is finished, also after its delivery
+	if d.Type == groups.ShareGroup { // a record counts until it is finished, also after its delivery
 		oldest = "Age of the oldest unfinished record"
 	}
 	c := &content{
@@ -225,7 +226,7 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 	}
 	// The history has only whole figures, and takes a point only every few seconds.
 	c.Charts[0].Now, c.Charts[1].Now = lagCell(lag).Text, behindCell(lag).Text
-	if d.Type == operate.ShareGroup {
+	if d.Type == groups.ShareGroup {
 		addShareSummary(c, d)
 	}
 	if d.Problem != "" {
@@ -244,8 +245,8 @@ func (v *visit) groupSummary(ctx context.Context, d operate.GroupDescription) (*
 	return c, nil
 }
 
-func groupPartitions(ctx context.Context, d operate.GroupDescription) (*content, error) {
-	if d.Type == operate.ShareGroup {
+func groupPartitions(ctx context.Context, d groups.GroupDescription) (*content, error) {
+	if d.Type == groups.ShareGroup {
 		return sharePartitions(ctx, d)
 	}
 	clients := map[string]string{}
@@ -259,9 +260,9 @@ func groupPartitions(ctx context.Context, d operate.GroupDescription) (*content,
 		records := link{Text: "Records", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "start")}
 		skip := link{Text: "Skip a record", URL: changeURL("skip", "group", d.Group, "topic", p.Topic, "partition", itoa(p.Partition))}
 		if p.Uncommitted > 0 {
-			lag, next = lagCell(operate.GroupLag{Uncommitted: p.Uncommitted}), links(records, skip)
+			lag, next = lagCell(groups.GroupLag{Uncommitted: p.Uncommitted}), links(records, skip)
 		} else if p.Lag != nil && *p.Lag > 0 {
-			lag = lagCell(operate.GroupLag{Records: *p.Lag, Deleted: p.Deleted})
+			lag = lagCell(groups.GroupLag{Records: *p.Lag, Deleted: p.Deleted})
 			next = links(link{Text: "Unread", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))}, skip)
 		}
 		t.add(topicCell(p.Topic), plainNumber(p.Partition), optional(p.Committed, plainNumber), optional(p.End, plainNumber), lag, optional(p.BehindMillis, age), text(clients[p.Owner]), next)
@@ -278,14 +279,14 @@ func formatAssignment(assignment map[string][]int32) string {
 }
 
 // formatWork returns the tasks of a member of a streams group, and the partitions of another member.
-func formatWork(m operate.GroupMember) string {
+func formatWork(m groups.GroupMember) string {
 	if m.Tasks == nil {
 		return formatAssignment(m.Assignment)
 	}
 	var parts []string
 	add := func(role string, tasks map[string][]int32) {
 		if len(tasks) > 0 {
-			parts = append(parts, role+": "+strings.ReplaceAll(operate.FormatTasks(tasks), ",", ", "))
+			parts = append(parts, role+": "+strings.ReplaceAll(groups.FormatTasks(tasks), ",", ", "))
 		}
 	}
 	add("active", m.Tasks.Active)
@@ -297,16 +298,16 @@ func formatWork(m operate.GroupMember) string {
 	return strings.Join(parts, "; ")
 }
 
-func (v *visit) groupMembers(ctx context.Context, g operate.Group) (*content, error) {
-	d, err := v.cluster.DescribeMembers(ctx, g)
+func (v *visit) groupMembers(ctx context.Context, g groups.Group) (*content, error) {
+	d, err := groups.DescribeMembers(ctx, v.cluster, g)
 	t := newTable("The group has no members now.", "Client", "Host", "Member", "Assignment", "", "")
-	if g.Type == operate.StreamsGroup {
+	if g.Type == groups.StreamsGroup {
 		t.Columns[3].Name = "Tasks"
 	}
-	slices.SortFunc(d.Members, func(a, b operate.GroupMember) int { return strings.Compare(a.Member, b.Member) })
+	slices.SortFunc(d.Members, func(a, b groups.GroupMember) int { return strings.Compare(a.Member, b.Member) })
 	for _, m := range d.Members {
 		var progress cell
-		if m.Progress != "" && m.Progress != operate.MemberDone {
+		if m.Progress != "" && m.Progress != groups.MemberDone {
 			progress = badge(string(m.Progress), "warning")
 		}
 		t.add(cell{Text: m.Client, URL: withParams("/client", "id", m.Client)}, text(strings.TrimPrefix(m.Host, "/")), cell{Text: cmp.Or(m.Instance, m.Member), Tone: "mono"}, text(formatWork(m)), progress,

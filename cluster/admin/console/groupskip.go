@@ -7,7 +7,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 )
 
 // maxSkipExcerpt is how many bytes of a key or value the review of a skip shows.
@@ -32,7 +33,7 @@ func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	query := operate.SkipQuery{Topic: v.param("topic"), Partition: new(int32(partition)), IsRetry: form.Get("retry") != ""}
+	query := groups.SkipQuery{Topic: v.param("topic"), Partition: new(int32(partition)), IsRetry: form.Get("retry") != ""}
 	if typed := strings.TrimSpace(form.Get("offset")); typed != "" {
 		offset, err := parseNumber("offset", typed, 0, math.MaxInt64)
 		if err != nil {
@@ -40,14 +41,14 @@ func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
 		}
 		query.Offset = &offset
 	}
-	plan, err := v.cluster.PlanSkip(ctx, group, query)
+	plan, err := groups.PlanSkip(ctx, v.cluster, group, query)
 	if err != nil {
 		return nil, err
 	}
 	if err := plan.CheckMembers(); err != nil {
 		return nil, refusalWithPreview{err, skippedRecord(plan)}
 	}
-	record := operate.RecordPlace{Topic: plan.Topic, Partition: plan.Partition, Offset: plan.Offset}
+	record := queues.RecordPlace{Topic: plan.Topic, Partition: plan.Partition, Offset: plan.Offset}
 	arguments, flags := plan.CommandLine()
 	effect := "Its first committed offset there will be " + itoa(plan.New) + "."
 	if plan.Committed != nil {
@@ -57,7 +58,7 @@ func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
 		summary: "The group will skip record " + record.String() + ", which stays in the topic. " + effect,
 		preview: skippedRecord(plan), notes: warningNotes(plan.Warnings()), button: "Skip record", confirm: group, topics: []string{plan.Topic},
 		Done: "Record " + record.String() + " was skipped.", next: groupCell(group).URL, Command: v.command("group skip", arguments, flags...),
-		apply: func(ctx context.Context) error { return v.cluster.SkipRecord(ctx, plan) },
+		apply: func(ctx context.Context) error { return groups.SkipRecord(ctx, v.cluster, plan) },
 	}
 	if q := plan.Queue; q != nil {
 		c.summary = "The group will give up record " + record.String() + ", as if a member had rejected it. It stays in the topic."
@@ -73,7 +74,7 @@ func planSkip(ctx context.Context, v *visit, form url.Values) (*change, error) {
 
 // skippedRecord shows the bytes of the record without decoding them, which is what the consumer may
 // have failed at. It returns nil if the user may not read them.
-func skippedRecord(plan operate.Skip) *table {
+func skippedRecord(plan groups.Skip) *table {
 	r := plan.Record
 	if r == nil {
 		return nil

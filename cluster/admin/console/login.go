@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/security/httpauth"
 	"github.com/kraftgo/kraftgo/cluster/security/sso"
 )
@@ -99,7 +100,7 @@ func (c *Console) useToken(w http.ResponseWriter, r *http.Request, s *sessionCor
 
 // These are the mechanisms for a password, in the order in which they are tried, and that for a token.
 var (
-	passwordMechanisms = []string{"PLAIN", operate.ScramSHA512, operate.ScramSHA256}
+	passwordMechanisms = []string{"PLAIN", access.ScramSHA512, access.ScramSHA256}
 	tokenMechanisms    = []string{"OAUTHBEARER"}
 )
 

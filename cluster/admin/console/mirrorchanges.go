@@ -9,49 +9,50 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 )
 
 func planPauseMirror(ctx context.Context, v *visit, _ url.Values) (*change, error) {
-	m, err := v.cluster.Mirror(ctx, v.param("mirror"))
-	if m.State == operate.MirrorPaused {
+	m, err := mirrors.Get(ctx, v.cluster, v.param("mirror"))
+	if m.State == mirrors.StatePaused {
 		return &change{summary: "The mirror is paused already."}, err
 	}
 	return &change{
 		summary: "The mirror will copy nothing until it is resumed. If the source deletes records meanwhile that were not copied, their partitions stop.",
 		button:  "Pause", Done: "The mirror is paused.", next: mirrorURL(m.Name), Command: v.command("mirror pause", []string{m.Name}),
-		apply: func(ctx context.Context) error { return v.cluster.PauseMirror(ctx, m.Name) },
+		apply: func(ctx context.Context) error { return mirrors.Pause(ctx, v.cluster, m.Name) },
 	}, err
 }
 
 func planResumeMirror(ctx context.Context, v *visit, _ url.Values) (*change, error) {
-	m, err := v.cluster.Mirror(ctx, v.param("mirror"))
+	m, err := mirrors.Get(ctx, v.cluster, v.param("mirror"))
 	return &change{
 		summary: "The mirror will resume replication. A cutover that was interrupted ends, and stopped partitions are checked again.",
 		button:  "Resume", Done: "The mirror is resumed.", next: mirrorURL(m.Name), Command: v.command("mirror resume", []string{m.Name}),
-		apply: func(ctx context.Context) error { return v.cluster.ResumeMirror(ctx, m.Name) },
+		apply: func(ctx context.Context) error { return mirrors.Resume(ctx, v.cluster, m.Name) },
 	}, err
 }
 
 func planDeleteMirror(ctx context.Context, v *visit, _ url.Values) (*change, error) {
-	m, err := v.cluster.Mirror(ctx, v.param("mirror"))
-	if slices.ContainsFunc(m.TopicStates, func(t operate.MirrorTopic) bool { return !t.State.IsWritable() }) {
+	m, err := mirrors.Get(ctx, v.cluster, v.param("mirror"))
+	if slices.ContainsFunc(m.TopicStates, func(t mirrors.Topic) bool { return !t.State.IsWritable() }) {
 		return &change{summary: "The mirror has topics that are not writable. Cut over, fail over, or pause the mirror and delete them."}, err
 	}
 	return &change{
 		summary: "The mirror will be deleted with its credentials. Its topics stay. Records that still arrive at the source are no longer reported, and the direction cannot be reversed afterwards.",
 		button:  "Delete mirror", confirm: m.Name, Done: "Mirror " + m.Name + " was deleted.", next: "/mirrors", Command: v.command("mirror delete", []string{m.Name}),
-		apply: func(ctx context.Context) error { return v.cluster.DeleteMirror(ctx, m.Name) },
+		apply: func(ctx context.Context) error { return mirrors.Delete(ctx, v.cluster, m.Name) },
 	}, err
 }
 
-// switchFunc is [operate.Client.CutOver] or [operate.Client.FailOver].
-type switchFunc func(context.Context, string, operate.CutOverOptions) (operate.MirrorSwitch, error)
+// switchFunc is [mirrors.CutOver] or [mirrors.FailOver].
+type switchFunc func(context.Context, *operate.Client, string, mirrors.CutOverOptions) (mirrors.Switch, error)
 
 // planSwitch returns the change for a cut-over or failover, and the result of its dry run. The caller
 // describes the change, unless it was refused and so has no apply.
-func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, flags ...string) (*change, operate.MirrorSwitch, error) {
+func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, flags ...string) (*change, mirrors.Switch, error) {
 	name, topics := v.param("mirror"), v.r.URL.Query()["topic"]
-	preview, err := do(ctx, name, operate.CutOverOptions{Topics: topics, DryRun: true})
+	preview, err := do(ctx, v.cluster, name, mirrors.CutOverOptions{Topics: topics, DryRun: true})
 	if err != nil || len(preview.Refusals) > 0 {
 		return &change{summary: "The topics cannot be made writable now. Change this first, and load the page again.", notes: slices.Concat(preview.Refusals, preview.Warnings)}, preview, err
 	}
@@ -67,7 +68,7 @@ func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, f
 		c.notes = append(c.notes, "The mirror's page lists "+counted(n, "thing")+" under Not copied.")
 	}
 	c.apply = func(ctx context.Context) error {
-		result, err := do(ctx, name, operate.CutOverOptions{Topics: topics})
+		result, err := do(ctx, v.cluster, name, mirrors.CutOverOptions{Topics: topics})
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return errors.New("it was not done in time, and topics may be in the state switching. Begin again, use the command, which waits, or resume the mirror")
@@ -84,12 +85,12 @@ func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, f
 }
 
 func planCutOver(ctx context.Context, v *visit, _ url.Values) (*change, error) {
-	c, _, err := v.planSwitch(ctx, v.cluster.CutOver, "mirror cutover")
+	c, _, err := v.planSwitch(ctx, mirrors.CutOver, "mirror cutover")
 	if c.apply == nil {
 		return c, err
 	}
 	c.confirm = v.param("mirror")
-	m, err := v.cluster.Mirror(ctx, v.param("mirror"))
+	m, err := mirrors.Get(ctx, v.cluster, v.param("mirror"))
 	c.preview = newTable("", "Topic", "#Partitions", "#Records behind")
 	names := map[string]bool{}
 	c.basis = names // their lag falls meanwhile
@@ -104,7 +105,7 @@ func planCutOver(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 }
 
 func planFailOver(ctx context.Context, v *visit, _ url.Values) (*change, error) {
-	c, preview, err := v.planSwitch(ctx, v.cluster.FailOver, "mirror failover", "--yes")
+	c, preview, err := v.planSwitch(ctx, mirrors.FailOver, "mirror failover", "--yes")
 	if c.apply == nil {
 		return c, err
 	}

@@ -7,29 +7,30 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // maxShownProblems bounds the list of a mirror's problems. A lost source gives each partition one.
 const maxShownProblems = 20
 
-var mirrorTones = map[operate.MirrorState]string{
-	operate.MirrorFollowing: "good", operate.MirrorPaused: "warning", operate.MirrorStopped: "critical",
-	operate.MirrorSwitching: "warning", operate.MirrorCutOver: "note", operate.MirrorFailedOver: "note",
+var mirrorTones = map[mirrors.State]string{
+	mirrors.StateFollowing: "good", mirrors.StatePaused: "warning", mirrors.StateStopped: "critical",
+	mirrors.StateSwitching: "warning", mirrors.StateCutOver: "note", mirrors.StateFailedOver: "note",
 }
 
 func mirrorURL(name string) string { return withParams("/mirror", "name", name) }
 
-func mirrorBadge(s operate.MirrorState) cell { return badge(string(s), mirrorTones[s]) }
+func mirrorBadge(s mirrors.State) cell { return badge(string(s), mirrorTones[s]) }
 
 func mirrorsPage(v *visit) {
 	v.show(&page{Section: "Mirrors", Title: "Mirrors", Parts: []*part{{ID: "mirrors", load: v.mirrorList}}})
 }
 
 func (v *visit) mirrorList(ctx context.Context) (*content, error) {
-	list, err := v.cluster.Mirrors(ctx)
+	list, err := mirrors.List(ctx, v.cluster)
 	switch {
-	case errors.Is(err, operate.ErrNoMirrors):
+	case errors.Is(err, mirrors.ErrNoMirrors):
 		return &content{Text: "Mirrors need kraftgo 0.3 or newer. This cluster can be the source of a mirror, which is shown by the target cluster."}, nil
 	case err != nil:
 		return nil, err
@@ -56,7 +57,7 @@ func (v *visit) mirrorList(ctx context.Context) (*content, error) {
 
 func mirrorPage(v *visit) {
 	name := v.param("name")
-	status := shared(func(ctx context.Context) (operate.Mirror, error) { return v.cluster.Mirror(ctx, name) })
+	status := shared(func(ctx context.Context) (mirrors.Mirror, error) { return mirrors.Get(ctx, v.cluster, name) })
 	action := func(text, kind, style string) link { return link{text, changeURL(kind, "mirror", name), style} }
 	v.show(&page{
 		Section: "Mirrors", Title: name,
@@ -72,7 +73,7 @@ func mirrorPage(v *visit) {
 	})
 }
 
-func mirrorSummary(_ context.Context, m operate.Mirror) (*content, error) {
+func mirrorSummary(_ context.Context, m mirrors.Mirror) (*content, error) {
 	var bytes, millis int64
 	for _, t := range m.TopicStates {
 		bytes, millis = bytes+t.BytesBehind, max(millis, t.MillisBehind)
@@ -90,7 +91,7 @@ func mirrorSummary(_ context.Context, m operate.Mirror) (*content, error) {
 }
 
 // mirrorProblems returns the problems of a mirror, the critical ones first.
-func mirrorProblems(m operate.Mirror) []operate.Problem {
+func mirrorProblems(m mirrors.Mirror) []operate.Problem {
 	var critical, others []operate.Problem
 	for _, text := range m.Problems {
 		critical = append(critical, operate.Problem{Severity: operate.Critical, Text: text})
@@ -116,7 +117,7 @@ func mirrorProblems(m operate.Mirror) []operate.Problem {
 	return append(critical, others...)
 }
 
-func mirrorTopics(_ context.Context, m operate.Mirror) (*content, error) {
+func mirrorTopics(_ context.Context, m mirrors.Mirror) (*content, error) {
 	c := &content{Table: newTable("The mirror has no topic that you may see.", "Topic", "State", "#Partitions", "#Records behind", "#Bytes behind", "#Time behind", "")}
 	for _, t := range m.TopicStates {
 		if t.State.IsWritable() {
@@ -130,7 +131,7 @@ func mirrorTopics(_ context.Context, m operate.Mirror) (*content, error) {
 	return c, nil
 }
 
-func mirrorOmissions(_ context.Context, m operate.Mirror) (*content, error) {
+func mirrorOmissions(_ context.Context, m mirrors.Mirror) (*content, error) {
 	t := newTable("Nothing was left out.", "Kind", "Name", "Reason")
 	for _, user := range m.MissingUsers {
 		t.add(text("user"), text(escape.Name(user)), text("passwords cannot be copied; add the user on the Security page"))

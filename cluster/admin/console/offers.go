@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 )
 
 // This file leaves out the links to changes that the brokers would refuse. A link stays while that is not known.
@@ -45,7 +45,7 @@ func (s *session) askRights(ctx context.Context, key rightsKey) (granted int32, 
 		return s.askRightsOnAnyTopic(ctx)
 	}
 	kind, _ := auth.ParseResourceType(key.kind) // the callers name only known ones
-	return s.cluster.AuthorizedOperations(ctx, auth.Resource{Type: kind, Name: key.name})
+	return access.AuthorizedOperations(ctx, s.cluster, auth.Resource{Type: kind, Name: key.name})
 }
 
 // askRightsOnAnyTopic returns the operations that some ACL for topics may give the user. Brokers do not answer that
@@ -56,12 +56,12 @@ func (s *session) askRightsOnAnyTopic(ctx context.Context) (granted int32, _ err
 	if err != nil || isAdministrator || onCluster&(1<<kmsg.ACLOperationDescribe) == 0 || s.aclName() == "" {
 		return -1, err
 	}
-	acls, err := s.cluster.ACLs(ctx, operate.ACLFilter{Type: auth.Topic})
+	acls, err := access.ACLs(ctx, s.cluster, access.ACLFilter{Type: auth.Topic})
 	if err != nil {
 		return -1, err
 	}
 	// Brokers may allow everything on topics that have no ACL.
-	if unguarded, err := s.cluster.CheckAccess(ctx, auth.Caller{Principal: auth.User(s.aclName())}, auth.Create, auth.Resource{Type: auth.Topic, Name: rand.Text()}); err == nil && unguarded.Allowed {
+	if unguarded, err := access.Check(ctx, s.cluster, auth.Caller{Principal: auth.User(s.aclName())}, auth.Create, auth.Resource{Type: auth.Topic, Name: rand.Text()}); err == nil && unguarded.Allowed {
 		return -1, nil
 	}
 	granted = onCluster & (1 << kmsg.ACLOperationCreate)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 )
 
 // refusing returns a dialer for which only the first node runs. The metadata still lists the others as alive and in
@@ -51,7 +53,7 @@ func TestHealthNamesTwoDeadBrokersOfThree(t *testing.T) {
 		client := w.client(kgo.SeedBrokers(w.nodes[0].Client(), w.nodes[1].Client(), w.nodes[2].Client()), kgo.RetryBackoffFn(func(int) time.Duration { return time.Millisecond }))
 		clients.Go(func() {
 			for range 3 {
-				h, err := operate.NewClient(client).Health(w.ctx)
+				h, err := health.Get(w.ctx, operate.NewClient(client))
 				if !slices.ContainsFunc(h.Problems, func(p operate.Problem) bool { return p.Kind == operate.BrokerUnreachable }) {
 					t.Errorf("the health is %v and %v, want the brokers that do not answer", h.Problems, err)
 				}
@@ -65,7 +67,7 @@ func TestADrainedBrokerThatIsDownIsShown(t *testing.T) {
 	t.Parallel()
 	w := startWorld(t, 3, false, nil)
 	u := w.newUser(w.url)
-	w.check(w.cluster.Drain(w.ctx, 3, operate.MoveOptions{Wait: true}, nil))
+	w.check(moves.Drain(w.ctx, w.cluster, 3, moves.Options{Wait: true}, nil))
 	w.nodes[2].Stop()
 	u.want("/", "Brokers 2 alive, and 1 down")
 	u.lack(u.want("/broker?id=3", "down, cordoned", "A broker that is down"), "needs permission")

@@ -15,6 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/check"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/admincall"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
@@ -113,7 +116,7 @@ func (s *session) dropSilent(ctx context.Context, topics kadm.TopicDetails) {
 // firstSteps returns what a user can do in a cluster with one topic, or with none if that has no name.
 func (v *visit) firstSteps(ctx context.Context, only kadm.TopicDetail) []step {
 	topic := only.Topic
-	if isRestricted, _ := v.cluster.IsRestricted(ctx); isRestricted && topic != "" { // false after an error
+	if isRestricted, _ := access.IsRestricted(ctx, v.cluster); isRestricted && topic != "" { // false after an error
 		return nil
 	} else if isRestricted {
 		return []step{{Title: "You may see no topic", Text: "The cluster has none, or no ACL lets you describe one. A super user can grant it:", Command: v.command("acl grant", []string{cmp.Or(v.grantNames(nil).User, "USER"), "read", "topic", "TOPIC"})}}
@@ -140,7 +143,7 @@ func (v *visit) firstSteps(ctx context.Context, only kadm.TopicDetail) []step {
 }
 
 func (v *visit) health(ctx context.Context, topics kadm.TopicDetails) (*content, error) {
-	h, err := v.cluster.HealthWith(ctx, topics)
+	h, err := health.GetWith(ctx, v.cluster, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -249,7 +252,7 @@ func (v *visit) traffic(ctx context.Context, m kadm.Metadata) (*content, error) 
 type checkup struct {
 	at       time.Time
 	progress string // "": it has ended
-	result   operate.Checkup
+	result   check.Checkup
 	err      error
 }
 
@@ -275,7 +278,7 @@ func (v *visit) findings(ctx context.Context, measured *checkup, topics kadm.Top
 	}
 	switch {
 	case measured == nil:
-		o, err := v.cluster.Observe(ctx, topics)
+		o, err := check.Observe(ctx, v.cluster, topics)
 		if err != nil {
 			return nil, err
 		}
@@ -320,7 +323,7 @@ func measureNodes(v *visit) {
 		var client *kgo.Client
 		if client, out.err = kgo.NewClient(append(slices.Clip(s.options), kgo.RequestTimeoutOverhead(operate.RequestTimeout))...); out.err == nil {
 			defer client.Close()
-			out.result, out.err = operate.NewClient(client).Check(ctx, nil, func(broker int32) {
+			out.result, out.err = check.Run(ctx, operate.NewClient(client), nil, func(broker int32) {
 				s.setCheckup(checkup{progress: fmt.Sprintf("Broker %d measures its disks and its network.", broker)})
 			})
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/wire/record"
@@ -46,7 +47,7 @@ func TestDeadLettersAreFilteredAndSortedByTheirData(t *testing.T) {
 	} {
 		list, q, long := newTable("", letterColumns[:7]...), readTableQuery(&url.URL{RawQuery: query}, "x"), strings.Repeat("x", 300)
 		for i, value := range []string{"late", "early"} {
-			var l operate.DeadLetter
+			var l queues.DeadLetter
 			l.Origin.Offset, l.Timestamp, l.Reason = int64(10-i), int64(10-i), fmt.Sprint(long, "reason", 10-i)
 			l.Record = &kgo.Record{Key: fmt.Append(nil, long, "key", 10-i), Value: []byte(long + value)}
 			list.add(letterRow(l, q)...)

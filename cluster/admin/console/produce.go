@@ -19,6 +19,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
+	"github.com/kraftgo/kraftgo/cluster/operate/check"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/scan"
@@ -93,7 +95,7 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record, flags []string) 
 	if err := v.checkWrite(ctx, r); err != nil {
 		return nil, err
 	}
-	if err := v.cluster.CheckSchemas(ctx, t, r); err != nil {
+	if err := check.Schemas(ctx, v.cluster, t, r); err != nil {
 		return nil, err
 	}
 	c := &change{summary: "This record will be written to " + r.Topic + ".", preview: newTable("", "Key", "Value", "Headers", "Partition"), button: "Write"}
@@ -125,7 +127,7 @@ func (v *visit) writeChange(ctx context.Context, r *kgo.Record, flags []string) 
 // checkWrite returns why the brokers would refuse a record, as far as the topic's settings show it. A user who
 // may not read those gets the broker's reason after the confirmation.
 func (s *session) checkWrite(ctx context.Context, r *kgo.Record) error {
-	if err := s.cluster.CheckWritable(ctx, r.Topic); err != nil {
+	if err := mirrors.CheckWritable(ctx, s.cluster, r.Topic); err != nil {
 		return err
 	}
 	settings, _ := s.cluster.Settings(ctx, topicResource(r.Topic)) // empty after an error
@@ -185,7 +187,7 @@ func (s *session) write(ctx context.Context, c *change, r *kgo.Record, partition
 	if text := reason.Load(); text != nil && *text != "" {
 		return operate.WrapAnswer("write to "+r.Topic, err, *text)
 	}
-	return s.cluster.ExplainRefusedWrite(ctx, r.Topic, operate.WrapError("write to "+r.Topic, limit.Explain("the record", r, err)))
+	return mirrors.ExplainRefusedWrite(ctx, s.cluster, r.Topic, operate.WrapError("write to "+r.Topic, limit.Explain("the record", r, err)))
 }
 
 const keepsPartitionHint = "By default, a record keeps its partition in its own topic, and in another one its key gets the hash of the keys there."

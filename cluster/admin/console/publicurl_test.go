@@ -14,7 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 )
 
 const publicRoot = "/ops/kafka"
@@ -54,7 +54,7 @@ func TestTheConsoleStaysBelowItsBasePath(t *testing.T) {
 	w.createTopic("orders", 1, 1)
 	w.produce(&kgo.Record{Topic: "orders", Value: []byte("first")})
 	w.grant("alice", "all topic *")
-	w.check(w.cluster.SetPassword(w.ctx, "alice", userPassword, operate.Credential{Mechanism: operate.ScramSHA256, Iterations: 4096}))
+	w.check(access.SetPassword(w.ctx, w.cluster, "alice", userPassword, access.Credential{Mechanism: access.ScramSHA256, Iterations: 4096}))
 	u := w.newUser(w.url)
 	for path, want := range map[string]int{"": 200, "/topics": 200, "/static/console.js": 200, "/nothing": 404, "/metrics": 404, "/debug/pprof/": 404, "/%2e%2e/%2e%2e/metrics": 404} {
 		if r := u.do(path, nil); r.status != want {

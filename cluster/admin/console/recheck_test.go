@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 )
 
 const newReview = "nothing was changed. This is the new review"
@@ -118,14 +119,14 @@ func TestAFailoverCoversOnlyTheReviewedTopics(t *testing.T) {
 	w, u := startSingleNode(t)
 	w.startMirror()
 	review := u.see("/change/fail-over?mirror=old", "copied", "rescued")
-	_, err := w.cluster.FailOver(w.ctx, "old", operate.CutOverOptions{Topics: []string{"copied"}})
+	_, err := mirrors.FailOver(w.ctx, w.cluster, "old", mirrors.CutOverOptions{Topics: []string{"copied"}})
 	w.check(err)
 	review = u.confirm(review, "old", http.StatusConflict, newReview, "rescued")
-	if w.cluster.CheckWritable(w.ctx, "rescued") == nil {
+	if mirrors.CheckWritable(w.ctx, w.cluster, "rescued") == nil {
 		t.Fatal("topic rescued is writable before the new review is confirmed")
 	}
 	u.confirm(review, "old", http.StatusOK, "Start the producers")
-	w.check(w.cluster.CheckWritable(w.ctx, "rescued"))
+	w.check(mirrors.CheckWritable(w.ctx, w.cluster, "rescued"))
 }
 
 func TestTheAbortOfAHangingTransactionSparesALaterOne(t *testing.T) {

@@ -26,6 +26,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/trim"
 )
 
 // pageThrough follows the pages of a list of records, and returns "partition:offset" of each.
@@ -86,9 +87,9 @@ func TestPagesOfRecordsMatchAModel(t *testing.T) {
 			return nil
 		})
 	}
-	steps, err := w.cluster.PlanTrim(w.ctx, "t", operate.Position{Kind: operate.AtOffset, Value: 33}, []int32{3})
+	steps, err := trim.Plan(w.ctx, w.cluster, "t", operate.Position{Kind: operate.AtOffset, Value: 33}, []int32{3})
 	w.check(err)
-	w.check(w.cluster.Trim(w.ctx, steps))
+	w.check(trim.Apply(w.ctx, w.cluster, steps))
 	u := w.newUser(w.url)
 	isAborted := map[string]bool{}
 	for _, e := range model {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
@@ -101,7 +102,7 @@ func TestAReviewRefusesNamesThatTheBackupWould(t *testing.T) {
 	u := w.newUser(w.url)
 	w.createTopic("t", 1, 1)
 	w.createTopic("a.b", 1, 1)
-	w.eventually("a mark is made", func() error { _, err := w.cluster.MarkPoint(w.ctx, "first"); return err })
+	w.eventually("a mark is made", func() error { _, err := backups.MarkPoint(w.ctx, w.cluster, "first"); return err })
 	u.refuses("mark", "the mark first exists", "name", "first")
 	u.refuses("mark", "is no name for a mark", "name", "two words")
 	u.refuses("restore?topic=t", "there is no mark second", "as", "copy", "point", "second")

@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 )
 
 // addBehindProxy adds a node to the cluster of startBehindProxy. The proxy does not call it yet.
@@ -211,7 +212,7 @@ func TestASessionWithAPasswordIsRelayedOverTheEncryptedLink(t *testing.T) {
 	if r := u.do("/topics/orders/export?format=CSV", nil); !strings.Contains(r.body, large) {
 		t.Errorf("a relayed export has status %d and %d bytes, want the record", r.status, len(r.body))
 	}
-	w.check(w.cluster.DeletePassword(w.ctx, "alice", "SCRAM-SHA-256"))
+	w.check(access.DeletePassword(w.ctx, w.cluster, "alice", "SCRAM-SHA-256"))
 	u.want("/topics", "Your session has ended")
 }
 

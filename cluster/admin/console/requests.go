@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/report/admincall"
 )
 
@@ -191,7 +192,7 @@ func (s *session) partitionBytes(ctx context.Context, brokers kadm.BrokerDetails
 
 // listedGroup is a group with its coordinator, and the offsets that addCommitted sets.
 type listedGroup struct {
-	operate.Group
+	groups.Group
 	coordinator int32
 	committed   offsets // nil: not known
 	unfinished  offsets // the lags that the coordinator of a share group has reported
@@ -203,7 +204,7 @@ func (s *session) listGroups(ctx context.Context, brokers kadm.BrokerDetails) (g
 }
 
 // listReaders is listGroups, but brokers may leave out the groups without an offset in a topic, unless that is "".
-func (s *session) listReaders(ctx context.Context, brokers kadm.BrokerDetails, topic string) (groups []*listedGroup, notes []string) {
+func (s *session) listReaders(ctx context.Context, brokers kadm.BrokerDetails, topic string) (listed []*listedGroup, notes []string) {
 	responses, notes := askEach[*kmsg.ListGroupsResponse](ctx, s, "groups", toAll(brokers, func() kmsg.Request {
 		r := kmsg.NewPtrListGroupsRequest()
 		if topic != "" {
@@ -216,12 +217,12 @@ func (s *session) listReaders(ctx context.Context, brokers kadm.BrokerDetails, t
 			notes = append(notes, fmt.Sprintf("Groups of broker %d may be missing: %v", id, err))
 		}
 		for _, g := range responses[id].Groups {
-			kind := cmp.Or(operate.GroupType(strings.ToLower(g.GroupType)), operate.ClassicGroup)
-			groups = append(groups, &listedGroup{Group: operate.Group{Group: g.Group, Type: kind, State: g.GroupState, Protocol: g.ProtocolType}, coordinator: id})
+			kind := cmp.Or(groups.GroupType(strings.ToLower(g.GroupType)), groups.ClassicGroup)
+			listed = append(listed, &listedGroup{Group: groups.Group{Group: g.Group, Type: kind, State: g.GroupState, Protocol: g.ProtocolType}, coordinator: id})
 		}
 	}
-	slices.SortFunc(groups, func(a, b *listedGroup) int { return strings.Compare(a.Group.Group, b.Group.Group) })
-	return groups, notes
+	slices.SortFunc(listed, func(a, b *listedGroup) int { return strings.Compare(a.Group.Group, b.Group.Group) })
+	return listed, notes
 }
 
 // maxNamedOffsets limits the partitions that the requests of addCommitted name for all groups together. Above
@@ -229,16 +230,16 @@ func (s *session) listReaders(ctx context.Context, brokers kadm.BrokerDetails, t
 const maxNamedOffsets = 50_000
 
 // addCommitted sets the committed offsets of groups in some topics, and the start offsets of share groups.
-func (s *session) addCommitted(ctx context.Context, groups []*listedGroup, topics kadm.TopicDetails) (notes []string) {
+func (s *session) addCommitted(ctx context.Context, listed []*listedGroup, topics kadm.TopicDetails) (notes []string) {
 	var named []kmsg.OffsetFetchRequestGroupTopic // nil: all topics
 	for name, t := range topics {
-		if len(topics) == 1 && len(groups)*len(t.Partitions) <= maxNamedOffsets {
+		if len(topics) == 1 && len(listed)*len(t.Partitions) <= maxNamedOffsets {
 			named = []kmsg.OffsetFetchRequestGroupTopic{{Topic: name, TopicID: t.ID, Partitions: t.Partitions.Numbers()}}
 		}
 	}
 	byName, requests := map[string]*listedGroup{}, map[int32]kmsg.Request{}
-	for _, g := range groups {
-		if byName[g.Group.Group] = g; g.Type == operate.ShareGroup {
+	for _, g := range listed {
+		if byName[g.Group.Group] = g; g.Type == groups.ShareGroup {
 			continue
 		}
 		if requests[g.coordinator] == nil {
@@ -256,7 +257,7 @@ func (s *session) addCommitted(ctx context.Context, groups []*listedGroup, topic
 	responses, notes := askEach[*kmsg.OffsetFetchResponse](ctx, s, "committed offsets", requests)
 	for id, r := range responses {
 		if r.Version < 8 { // Kafka before 3.0 takes one group in a request
-			s.addCommittedSingly(ctx, slices.DeleteFunc(slices.Clone(groups), func(g *listedGroup) bool { return g.coordinator != id }))
+			s.addCommittedSingly(ctx, slices.DeleteFunc(slices.Clone(listed), func(g *listedGroup) bool { return g.coordinator != id }))
 			continue
 		}
 		for _, answer := range r.Groups {
@@ -275,7 +276,7 @@ func (s *session) addCommitted(ctx context.Context, groups []*listedGroup, topic
 			}
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(append(notes, s.addShareOffsets(ctx, groups)...))))
+	return slices.Compact(slices.Sorted(slices.Values(append(notes, s.addShareOffsets(ctx, listed)...))))
 }
 
 // missingOffsetsNote returns a note for a coordinator's error about a group, unless the group is gone or hidden.
@@ -302,10 +303,10 @@ func (s *session) addCommittedSingly(ctx context.Context, groups []*listedGroup)
 }
 
 // addShareOffsets is addCommitted for the share groups among groups.
-func (s *session) addShareOffsets(ctx context.Context, groups []*listedGroup) (notes []string) {
+func (s *session) addShareOffsets(ctx context.Context, listed []*listedGroup) (notes []string) {
 	byName, requests := map[string]*listedGroup{}, map[int32]kmsg.Request{}
-	for _, g := range groups {
-		if g.Type != operate.ShareGroup {
+	for _, g := range listed {
+		if g.Type != groups.ShareGroup {
 			continue
 		}
 		if byName[g.Group.Group] = g; requests[g.coordinator] == nil {
@@ -344,8 +345,8 @@ func (g *listedGroup) lag(ends offsets, topic string) cell {
 	return lagCell(g.committedLag(ends, topic))
 }
 
-func (g *listedGroup) committedLag(ends offsets, topic string) operate.GroupLag {
-	l := operate.GroupLag{IsPartial: len(g.committed) == 0}
+func (g *listedGroup) committedLag(ends offsets, topic string) groups.GroupLag {
+	l := groups.GroupLag{IsPartial: len(g.committed) == 0}
 	for at, committed := range g.committed {
 		if topic != "" && at.Topic != topic {
 			continue
@@ -366,13 +367,13 @@ func (g *listedGroup) committedLag(ends offsets, topic string) operate.GroupLag 
 func (f *topicFigures) lagCell(g *listedGroup, topic string) cell {
 	l := g.committedLag(f.ends, topic)
 	for at, committed := range g.committed {
-		if g.Type != operate.ShareGroup && (topic == "" || at.Topic == topic) {
+		if g.Type != groups.ShareGroup && (topic == "" || at.Topic == topic) {
 			l.Deleted += max(0, min(f.starts[at], f.ends[at])-committed)
 		}
 	}
 	isCounted := map[string]bool{}
 	for read := range g.committed {
-		if g.Type == operate.ShareGroup || isCounted[read.Topic] || topic != "" && read.Topic != topic {
+		if g.Type == groups.ShareGroup || isCounted[read.Topic] || topic != "" && read.Topic != topic {
 			continue
 		}
 		isCounted[read.Topic] = true

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
@@ -70,7 +70,7 @@ func (v *visit) grantNames(form url.Values) syntax.GrantNames {
 	} else if strings.HasPrefix(v.r.URL.Path, "/subject") {
 		topic, _ = topicOfSubject(v.param("name"))
 	}
-	n.Names = map[string][]string{"TOPIC": {topic}, "GROUP": {group}, "ID": {v.param("id")}, "TARGET": {get("target")}, "SENT": {operate.SentLettersGroup(group)}}
+	n.Names = map[string][]string{"TOPIC": {topic}, "GROUP": {group}, "ID": {v.param("id")}, "TARGET": {get("target")}, "SENT": {queues.SentLettersGroup(group)}}
 	return n
 }
 

@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/console"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
@@ -19,9 +20,9 @@ const leastUser = "least"
 // grantOnly replaces the rights of leastUser by those for a route or a kind of change.
 func (w *world) grantOnly(name string, names map[string][]string) {
 	w.Helper()
-	old, err := w.cluster.ACLs(w.ctx, operate.ACLFilter{Principal: "User:" + leastUser})
+	old, err := access.ACLs(w.ctx, w.cluster, access.ACLFilter{Principal: "User:" + leastUser})
 	if w.check(err); len(old) > 0 {
-		_, err = w.cluster.RemoveACLs(w.ctx, old...)
+		_, err = access.RemoveACLs(w.ctx, w.cluster, old...)
 		w.check(err)
 	}
 	w.awaitRights(0)
@@ -29,11 +30,11 @@ func (w *world) grantOnly(name string, names map[string][]string) {
 	if !isComplete {
 		w.Fatalf("the test lacks a name for the grants of %s: %q", name, lists)
 	}
-	distinct := map[operate.ACL]bool{}
+	distinct := map[access.ACL]bool{}
 	for _, words := range lists {
 		acls, err := syntax.ACLWords{Words: words}.ACLs()
 		w.check(err)
-		w.check(w.cluster.AddACLs(w.ctx, acls...))
+		w.check(access.AddACLs(w.ctx, w.cluster, acls...))
 		for _, a := range acls {
 			distinct[a] = true
 		}
@@ -74,7 +75,7 @@ func (w *world) grantFor(a action, link string) {
 	q := u.Query()
 	w.grantOnly(a.kind, map[string][]string{
 		"TOPIC": {cmp.Or(q.Get("topic"), a.form.Get("topic"), a.form.Get("name"), a.form.Get("subject"), "rescued")}, "GROUP": {q.Get("group")}, "ID": {q.Get("id")},
-		"TARGET": {a.form.Get("target")}, "LETTERS": {"dlq.jobs"}, "ORIGIN": {"jobs"}, "SENT": {operate.SentLettersGroup(q.Get("group"))},
+		"TARGET": {a.form.Get("target")}, "LETTERS": {"dlq.jobs"}, "ORIGIN": {"jobs"}, "SENT": {queues.SentLettersGroup(q.Get("group"))},
 	})
 }
 

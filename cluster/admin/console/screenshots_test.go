@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
@@ -113,7 +114,7 @@ func (w *world) keepBusy() (stop func()) {
 	}
 	w.addUser("billing", "read topic orders", "read group invoicing")
 	w.addUser("storefront", "produce topic orders", "write topic page-* from 10.0.0.0/8")
-	w.check(w.cluster.SetQuotas(w.ctx, map[string]*string{"user": new("storefront")}, map[string]float64{"producer_byte_rate": 20e6}))
+	w.check(access.SetQuotas(w.ctx, w.cluster, map[string]*string{"user": new("storefront")}, map[string]float64{"producer_byte_rate": 20e6}))
 	w.openTransaction("payments-1", "payments")
 	ctx, cancel := context.WithCancel(w.ctx)
 	var running sync.WaitGroup

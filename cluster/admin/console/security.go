@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
@@ -57,7 +58,7 @@ func resourceWordsOf(kind, name string) []string {
 	return []string{kind, name}
 }
 
-func (v *visit) checkAccess(ctx context.Context) (operate.Access, error) {
+func (v *visit) checkAccess(ctx context.Context) (access.Access, error) {
 	get := func(name string) string { return strings.TrimSpace(v.param(name)) }
 	var groups []string
 	for name := range strings.SplitSeq(get("groups"), ";") { // names from LDAP have commas
@@ -67,13 +68,13 @@ func (v *visit) checkAccess(ctx context.Context) (operate.Access, error) {
 	}
 	q, err := syntax.ParseAccessQuestion(append([]string{get("who"), get("what")}, resourceWordsOf(get("type"), get("name"))...), get("client"), groups...)
 	if err != nil {
-		return operate.Access{}, err
+		return access.Access{}, err
 	}
-	return v.cluster.CheckAccess(ctx, q.Caller, q.Operation, q.Resource)
+	return access.Check(ctx, v.cluster, q.Caller, q.Operation, q.Resource)
 }
 
 func (v *visit) users(ctx context.Context) (*content, error) {
-	users, err := v.cluster.Users(ctx)
+	users, err := access.Users(ctx, v.cluster)
 	t := newTable("No user has a password. Users with a certificate or a token need none.", "User", "Mechanisms", "")
 	for _, u := range users {
 		var mechanisms []string
@@ -100,7 +101,7 @@ func (v *visit) users(ctx context.Context) (*content, error) {
 }
 
 func (v *visit) acls(ctx context.Context) (*content, error) {
-	list, err := v.cluster.ACLs(ctx, operate.ACLFilter{})
+	list, err := access.ACLs(ctx, v.cluster, access.ACLFilter{})
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return &content{Text: "This cluster does not enforce ACLs, so every client may do everything. 'kraftgo manual security' says how to turn them on."}, nil
 	}
@@ -113,7 +114,7 @@ func (v *visit) acls(ctx context.Context) (*content, error) {
 		if a.Prefix {
 			name += "*"
 		}
-		t.add(text(a.Principal), permission, text(operate.CommandWord(a.Operation)), text(operate.CommandWord(a.Type)), cell{Text: name, Tone: "mono"}, text(a.Host), cell{number: float64(i)})
+		t.add(text(a.Principal), permission, text(access.CommandWord(a.Operation)), text(access.CommandWord(a.Type)), cell{Text: name, Tone: "mono"}, text(a.Host), cell{number: float64(i)})
 	}
 	t.complete = func(_ context.Context, rows [][]cell) {
 		for _, row := range rows {
@@ -124,7 +125,7 @@ func (v *visit) acls(ctx context.Context) (*content, error) {
 }
 
 func (v *visit) quotas(ctx context.Context) (*content, error) {
-	list, err := v.cluster.Quotas(ctx)
+	list, err := access.ListQuotas(ctx, v.cluster)
 	t := newTable("There are no quotas.", "For", "Limits", "")
 	for _, q := range list {
 		t.add(text(q.Entity.String()), text(formatQuotas(q.Values)), links(link{"Remove", changeURL("remove-quota", "entity", asJSON(q.Entity)), "danger"}))

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
@@ -44,7 +44,7 @@ func (v *visit) checkEncrypted() error {
 }
 
 // passwordChange returns the change that sets a form's password for some mechanisms.
-func (v *visit) passwordChange(user string, form url.Values, credentials []operate.Credential) (*change, error) {
+func (v *visit) passwordChange(user string, form url.Values, credentials []access.Credential) (*change, error) {
 	password := form.Get("password")
 	err := cmp.Or(v.checkEncrypted(), syntax.CheckPassword(user, password))
 	if err != nil {
@@ -55,7 +55,7 @@ func (v *visit) passwordChange(user string, form url.Values, credentials []opera
 	}
 	return &change{next: "/security", endsLogin: user == v.user && v.signOn == nil, apply: func(ctx context.Context) error {
 		for _, c := range credentials {
-			if err := v.cluster.SetPassword(ctx, user, password, c); err != nil {
+			if err := access.SetPassword(ctx, v.cluster, user, password, c); err != nil {
 				return err
 			}
 		}
@@ -71,26 +71,26 @@ func planAddUser(ctx context.Context, v *visit, form url.Values) (*change, error
 	if err := syntax.CheckUserName(name); err != nil {
 		return nil, err
 	}
-	c, err := v.passwordChange(name, form, []operate.Credential{{Mechanism: operate.ScramSHA512, Iterations: operate.MinIterations}, {Mechanism: operate.ScramSHA256, Iterations: operate.MinIterations}})
+	c, err := v.passwordChange(name, form, []access.Credential{{Mechanism: access.ScramSHA512, Iterations: access.MinIterations}, {Mechanism: access.ScramSHA256, Iterations: access.MinIterations}})
 	if err != nil {
 		return nil, err
 	}
 	c.summary, c.button, c.Done, c.Command = "User "+name+" will be added. It may do what the ACLs allow.", "Add user", "User "+name+" was added.", v.command("user add", []string{name})
-	known, err := v.cluster.Users(ctx, name)
+	known, err := access.Users(ctx, v.cluster, name)
 	if len(known) > 0 {
 		return nil, fmt.Errorf("user %s exists; its row in the list has a link to change the password", name)
 	}
 	return c, err
 }
 
-func (v *visit) knownUser(ctx context.Context) (operate.User, error) {
+func (v *visit) knownUser(ctx context.Context) (access.User, error) {
 	name := v.param("user")
 	if name == "" {
-		return operate.User{}, errors.New("which user? Choose one on the Security page")
+		return access.User{}, errors.New("which user? Choose one on the Security page")
 	}
-	known, err := v.cluster.Users(ctx, name)
+	known, err := access.Users(ctx, v.cluster, name)
 	if len(known) == 0 {
-		return operate.User{}, cmp.Or(err, fmt.Errorf("user %s does not exist", name))
+		return access.User{}, cmp.Or(err, fmt.Errorf("user %s does not exist", name))
 	}
 	return known[0], nil
 }
@@ -117,7 +117,7 @@ func (v *visit) checkLockout(ctx context.Context, user string) error {
 	if user != v.user && !v.console.opts.IsDelegated {
 		return nil
 	}
-	if found, err := v.cluster.HasOtherAdministrator(ctx, user); err != nil || found {
+	if found, err := access.HasOtherAdministrator(ctx, v.cluster, user); err != nil || found {
 		return err
 	}
 	return errors.New("no other user with a password may manage users and ACLs, so all could be locked out; add one, and grant it all on the cluster")
@@ -134,7 +134,7 @@ func planRemoveUser(ctx context.Context, v *visit, _ url.Values) (*change, error
 	}
 	return &change{
 		summary: "The user can no longer authenticate. Its ACLs and quotas stay.", button: "Remove user", confirm: u.Name, Done: "User " + u.Name + " was removed.", next: "/security",
-		Command: v.command("user remove", []string{u.Name}), apply: func(ctx context.Context) error { return v.cluster.DeletePassword(ctx, u.Name, mechanisms...) },
+		Command: v.command("user remove", []string{u.Name}), apply: func(ctx context.Context) error { return access.DeletePassword(ctx, v.cluster, u.Name, mechanisms...) },
 		endsLogin: u.Name == v.user && v.signOn == nil,
 	}, v.checkLockout(ctx, u.Name)
 }
@@ -154,7 +154,7 @@ func grantFields(_ context.Context, v *visit) ([]field, error) {
 // aclCommand returns the command that grants or revokes some words.
 func (v *visit) aclCommand(name string, w syntax.ACLWords) string {
 	var flags []string
-	for text, isSet := range map[string]bool{"--deny": w.Deny, "--literal": w.Literal, flag("group", w.Group): w.Group != "", flag("host", w.Host): w.Host != "" && w.Host != operate.AnyHost} {
+	for text, isSet := range map[string]bool{"--deny": w.Deny, "--literal": w.Literal, flag("group", w.Group): w.Group != "", flag("host", w.Host): w.Host != "" && w.Host != access.AnyHost} {
 		if isSet {
 			flags = append(flags, text)
 		}
@@ -179,12 +179,12 @@ func planGrant(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	}
 	c := &change{
 		summary: "These ACLs will be added.", preview: t, button: "Add", Done: "The ACLs were added.", next: "/security", Command: v.aclCommand("acl grant", words),
-		apply: func(ctx context.Context) error { return v.cluster.AddACLs(ctx, list...) },
+		apply: func(ctx context.Context) error { return access.AddACLs(ctx, v.cluster, list...) },
 	}
-	if known, err := v.cluster.Users(ctx, get("who")); err == nil && len(known) == 0 && get("who") != "*" {
+	if known, err := access.Users(ctx, v.cluster, get("who")); err == nil && len(known) == 0 && get("who") != "*" {
 		c.notes = []string{"No user of this name has a password. That is fine if it authenticates in another way, or is added later."}
 	}
-	c.notes = append(c.notes, warningNotes(syntax.ACLWarnings(v.cluster.ACLSettings(ctx), list...))...)
+	c.notes = append(c.notes, warningNotes(syntax.ACLWarnings(access.ReadACLSettings(ctx, v.cluster), list...))...)
 	if words.Deny {
 		c.confirm = get("who")
 	}
@@ -195,7 +195,7 @@ func planGrant(ctx context.Context, v *visit, form url.Values) (*change, error) 
 }
 
 func planRevoke(ctx context.Context, v *visit, _ url.Values) (*change, error) {
-	var a operate.ACL
+	var a access.ACL
 	if err := json.Unmarshal([]byte(v.param("acl")), &a); err != nil || a.Principal == "" || a.Name == "" || a.Host == "" || a.Operation == auth.OpAny || syntax.OperationsOn[a.Type] == nil {
 		return nil, errors.New("which ACL? Choose one on the Security page")
 	}
@@ -204,11 +204,11 @@ func planRevoke(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 		name += "*"
 	}
 	words := syntax.ACLWords{
-		Words: append([]string{a.Principal, operate.CommandWord(a.Operation)}, resourceWordsOf(operate.CommandWord(a.Type), name)...),
+		Words: append([]string{a.Principal, access.CommandWord(a.Operation)}, resourceWordsOf(access.CommandWord(a.Type), name)...),
 		Deny:  a.Deny, Host: a.Host, Literal: !a.Prefix && a.Name != "*" && strings.HasSuffix(a.Name, "*"),
 	}
 	user, isAdministrator := syntax.AdministratorOf(a)
-	known, err := v.cluster.ACLs(ctx, operate.ACLFilter{Principal: a.Principal})
+	known, err := access.ACLs(ctx, v.cluster, access.ACLFilter{Principal: a.Principal})
 	if err == nil && !slices.Contains(known, a) {
 		err = errors.New("there is no such ACL")
 	}
@@ -218,16 +218,16 @@ func planRevoke(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	return &change{
 		summary: "This ACL will be removed: " + a.String(), button: "Revoke", confirm: user, Done: "The ACL was removed.", next: "/security", Command: v.aclCommand("acl revoke", words),
 		apply: func(ctx context.Context) error {
-			_, err := v.cluster.RemoveACLs(ctx, a)
+			_, err := access.RemoveACLs(ctx, v.cluster, a)
 			return err
 		},
 	}, err
 }
 
 // entityFlags has the flag for each part of a quota's entity.
-var entityFlags = map[string]string{operate.QuotaUser: "user", operate.QuotaClientID: "client-id", operate.QuotaAddress: "address"}
+var entityFlags = map[string]string{access.QuotaUser: "user", access.QuotaClientID: "client-id", access.QuotaAddress: "address"}
 
-func flagsOfEntity(e operate.QuotaEntity) (flags []string) {
+func flagsOfEntity(e access.QuotaEntity) (flags []string) {
 	for _, key := range slices.Sorted(maps.Keys(e)) {
 		if e[key] == nil {
 			flags = append(flags, "--default-"+entityFlags[key])
@@ -250,7 +250,7 @@ func quotaFields(context.Context, *visit) ([]field, error) {
 }
 
 func planQuota(ctx context.Context, v *visit, form url.Values) (*change, error) {
-	entity, values := operate.QuotaEntity{}, map[string]float64{}
+	entity, values := access.QuotaEntity{}, map[string]float64{}
 	for key, name := range entityFlags {
 		switch text := strings.TrimSpace(form.Get(name)); text {
 		case "":
@@ -260,7 +260,7 @@ func planQuota(ctx context.Context, v *visit, form url.Values) (*change, error) 
 			entity[key] = &text
 		}
 	}
-	if _, hasAddress := entity[operate.QuotaAddress]; len(entity) == 0 || hasAddress && len(entity) > 1 {
+	if _, hasAddress := entity[access.QuotaAddress]; len(entity) == 0 || hasAddress && len(entity) > 1 {
 		return nil, errors.New("for whom? Give a user, a client id or both, or else an IP address")
 	}
 	flags := flagsOfEntity(entity)
@@ -279,25 +279,25 @@ func planQuota(ctx context.Context, v *visit, form url.Values) (*change, error) 
 	return &change{
 		summary: fmt.Sprintf("The limits of %s will be: %s. Its other limits stay.", entity, formatQuotas(values)), button: "Set quota", Done: "The quota was set.", next: "/security",
 		notes:   warningNotes(syntax.QuotaWarnings(entity)),
-		Command: v.command("quota set", nil, flags...), apply: func(ctx context.Context) error { return v.cluster.SetQuotas(ctx, entity, values) },
-	}, v.cluster.CheckQuotas(ctx, entity, values)
+		Command: v.command("quota set", nil, flags...), apply: func(ctx context.Context) error { return access.SetQuotas(ctx, v.cluster, entity, values) },
+	}, access.CheckQuotas(ctx, v.cluster, entity, values)
 }
 
 func planRemoveQuota(ctx context.Context, v *visit, _ url.Values) (*change, error) {
-	var entity operate.QuotaEntity
+	var entity access.QuotaEntity
 	err := json.Unmarshal([]byte(v.param("entity")), &entity)
 	if err != nil || len(entity) == 0 || slices.ContainsFunc(slices.Collect(maps.Keys(entity)), func(key string) bool { return entityFlags[key] == "" }) {
 		return nil, errors.New("which quotas? Choose some on the Security page")
 	}
-	all, err := v.cluster.Quotas(ctx)
-	i := slices.IndexFunc(all, func(q operate.Quotas) bool { return asJSON(q.Entity) == asJSON(entity) })
+	all, err := access.ListQuotas(ctx, v.cluster)
+	i := slices.IndexFunc(all, func(q access.Quotas) bool { return asJSON(q.Entity) == asJSON(entity) })
 	if i < 0 {
 		return &change{summary: fmt.Sprintf("There are no quotas of %s.", entity)}, err
 	}
 	return &change{
 		summary: fmt.Sprintf("All quotas of %s will be removed: %s.", entity, formatQuotas(all[i].Values)), button: "Remove", Done: "The quotas were removed.", next: "/security", Command: v.command("quota remove", nil, flagsOfEntity(entity)...),
 		apply: func(ctx context.Context) error {
-			_, err := v.cluster.RemoveQuotas(ctx, entity)
+			_, err := access.RemoveQuotas(ctx, v.cluster, entity)
 			return err
 		},
 	}, nil

@@ -4,14 +4,14 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 var shareColumns = []string{"Waiting", "In flight", "Dead"}
 
 // shareCells returns the cells of shareColumns. The parameter r is nil if the broker is Apache Kafka's.
-func shareCells(r *operate.ShareRecords) []cell {
+func shareCells(r *groups.ShareRecords) []cell {
 	if r == nil {
 		return []cell{unknown, unknown, unknown}
 	}
@@ -29,7 +29,7 @@ func addShareColumns(t *table) {
 }
 
 // addShareSummary adds to the summary of a share group what only that type has.
-func addShareSummary(c *content, d operate.GroupDescription) {
+func addShareSummary(c *content, d groups.GroupDescription) {
 	c.Problems = d.Problems()
 	for i := range c.Problems {
 		c.Problems[i].Next = "" // it names the command that shows the same as this page
@@ -52,13 +52,13 @@ func addShareSummary(c *content, d operate.GroupDescription) {
 	c.Facts = append(c.Facts, dead)
 }
 
-func sharePartitions(_ context.Context, d operate.GroupDescription) (*content, error) {
+func sharePartitions(_ context.Context, d groups.GroupDescription) (*content, error) {
 	t := newTable("The group has no partitions that you may see.", "Topic", "#Partition", "#Start", "#End", "#Lag", "#Waiting", "#In flight", "#Dead", "#Behind", "Oldest held", "")
 	for _, p := range d.Offsets {
 		var held, next cell
 		if p.Holders != nil && len(*p.Holders) > 0 {
 			h := (*p.Holders)[0]
-			held.Text = "offset " + itoa(int64(h.First)) + ", by " + operate.HolderName(h.Member)
+			held.Text = "offset " + itoa(int64(h.First)) + ", by " + groups.HolderName(h.Member)
 		}
 		if p.Lag != nil && *p.Lag > 0 {
 			next = links(link{Text: "From the start offset", URL: withParams("/topics/"+p.Topic+"/records", "partition", itoa(p.Partition), "from", "offset:"+itoa(*p.Committed))},

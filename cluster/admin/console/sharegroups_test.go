@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 )
 
 func TestShareGroupsAreShownResetAndDeleted(t *testing.T) {
@@ -39,7 +40,7 @@ func TestShareGroupsAreShownResetAndDeleted(t *testing.T) {
 
 	review = u.wantText(u.do(u.linkOf(action{kind: "delete-group", page: page}), nil), http.StatusOK, "share.auto.offset.reset")
 	u.wantText(u.do("/apply", applyForm(review, hostileShare)), http.StatusOK, "was deleted")
-	if w.cluster.IsShareGroup(w.ctx, hostileShare) {
+	if groups.IsShareGroup(w.ctx, w.cluster, hostileShare) {
 		t.Error("the group exists, want it deleted")
 	}
 }

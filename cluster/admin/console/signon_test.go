@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/security/sso/ssotest"
 )
 
@@ -194,7 +194,7 @@ func TestSignOnWithTheIDToken(t *testing.T) {
 func TestIdleSessionsGoOnOrEndAtTheirNextRequest(t *testing.T) {
 	t.Parallel()
 	w, provider := startWithSignOn(t, "sasl.enabled.mechanisms=OAUTHBEARER,SCRAM-SHA-256")
-	w.check(w.cluster.SetPassword(w.ctx, "bob", userPassword, operate.Credential{Mechanism: operate.ScramSHA256, Iterations: 4096}))
+	w.check(access.SetPassword(w.ctx, w.cluster, "bob", userPassword, access.Credential{Mechanism: access.ScramSHA256, Iterations: 4096}))
 	w.awaitMetadata()
 	alice, bob, others := w.newUser(w.url), w.logIn("bob", userPassword), w.newUser(w.url)
 	alice.signOn()
@@ -204,7 +204,7 @@ func TestIdleSessionsGoOnOrEndAtTheirNextRequest(t *testing.T) {
 		others.wantText(others.do("/login/start?next=/nothing", nil), http.StatusNotFound, "no such page")
 	}
 	alice.want(ordersPage, "alice", "first order")
-	w.check(w.cluster.DeletePassword(w.ctx, "bob", operate.ScramSHA256))
+	w.check(access.DeletePassword(w.ctx, w.cluster, "bob", access.ScramSHA256))
 	w.awaitMetadata()
 	bob.wantText(bob.do("/topics", nil), http.StatusOK, "Your session has ended")
 }

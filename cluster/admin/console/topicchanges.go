@@ -17,7 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/cluster/operate/trim"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
@@ -229,9 +232,9 @@ func planReplicas(ctx context.Context, v *visit, form url.Values) (*change, erro
 	if err != nil {
 		return nil, err
 	}
-	plan, err := v.cluster.PlanReplicas(ctx, name, int(n), 0)
+	plan, err := moves.PlanReplicas(ctx, v.cluster, name, int(n), 0)
 	c := v.movesChange(plan, v.command("topic alter", []string{name}, flag("replicas", itoa(n))))
-	if slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return len(m.To) < len(m.From) }) {
+	if slices.ContainsFunc(plan.Moves, func(m moves.Move) bool { return len(m.To) < len(m.From) }) {
 		c.confirm = name
 	}
 	return c, err
@@ -251,8 +254,8 @@ func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	if err = cmp.Or(err, partitionErr); err != nil {
 		return nil, err
 	}
-	steps, err := v.cluster.PlanTrim(ctx, name, until, partitions)
-	t, sum := newTable("", "#Partition", "#First offset now", "#Afterwards", "#Offsets"), operate.TrimmedOffsets(steps)
+	steps, err := trim.Plan(ctx, v.cluster, name, until, partitions)
+	t, sum := newTable("", "#Partition", "#First offset now", "#Afterwards", "#Offsets"), trim.TrimmedOffsets(steps)
 	for _, s := range steps {
 		t.add(plainNumber(s.Partition), plainNumber(s.Start), plainNumber(s.New), count(s.New-s.Start))
 	}
@@ -263,14 +266,14 @@ func planTrim(ctx context.Context, v *visit, form url.Values) (*change, error) {
 	limited, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	var notes []string
-	for _, warning := range v.cluster.TrimWarnings(limited, steps) {
+	for _, warning := range trim.Warnings(limited, v.cluster, steps) {
 		notes = append(notes, "Warning: "+warning+".")
 	}
 	return &change{
 		summary: "The records at " + counted(sum, "offset") + " will be permanently deleted. Compaction and transactions leave offsets without a record." + v.copyAdvice(ctx, name), preview: t,
 		notes: notes, button: "Delete records", confirm: name, Done: "The topic was trimmed by " + counted(sum, "offset") + ".", next: topicURL(name),
 		Command: v.command("topic trim", []string{name}, append(flags, flag("until", word), "--yes")...),
-		apply:   func(ctx context.Context) error { return v.cluster.Trim(ctx, steps) },
+		apply:   func(ctx context.Context) error { return trim.Apply(ctx, v.cluster, steps) },
 		basis:   len(steps), // the reviewed offsets are applied, wherever the end or a time ago is by then
 	}, err
 }
@@ -283,7 +286,7 @@ func planDeleteTopic(ctx context.Context, v *visit, _ url.Values) (*change, erro
 	if t.IsInternal {
 		return nil, errors.New("the brokers keep the state of groups or transactions in this topic, so the console does not delete it; 'kraftgo topic delete' does")
 	}
-	refusals, err := v.cluster.DeletionRefusals(ctx, t.Topic)
+	refusals, err := health.DeletionRefusals(ctx, v.cluster, t.Topic)
 	if err = cmp.Or(err, refusals[t.Topic]); err != nil {
 		return nil, err
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 )
 
 func topicURL(name string) string { return withParams("/topics/" + name) }
@@ -205,7 +207,7 @@ func (v *visit) topicSummary(ctx context.Context, f *topicFigures, name string) 
 	defer cancel()
 	mirror, isAnswered := v.cluster.MirrorSetting(ctx, name)
 	if !isAnswered {
-		mirror, _ = v.cluster.MirrorOf(ctx, name) // "" after an error
+		mirror, _ = mirrors.OfTopic(ctx, v.cluster, name) // "" after an error
 	}
 	if mirror != "" {
 		c.Facts = append(c.Facts, fact{Label: "Mirror", Value: mirror, Hint: "keeps this topic as a read-only copy", URL: mirrorURL(mirror)})
@@ -214,7 +216,7 @@ func (v *visit) topicSummary(ctx context.Context, f *topicFigures, name string) 
 		c.Facts = append(c.Facts, fact{Label: "Topic policy", Value: "protected", Hint: "it cannot be deleted"})
 	}
 	var err error
-	if c.Problems, err = v.cluster.TopicProblems(ctx, name); err != nil && !lacksRight(err) {
+	if c.Problems, err = health.TopicProblems(ctx, v.cluster, name); err != nil && !lacksRight(err) {
 		c.Notes = append(slices.Clip(c.Notes), "Problems may be missing: "+err.Error())
 	}
 	return c
@@ -227,7 +229,7 @@ func (v *visit) protectedTopics(ctx context.Context, names ...string) map[string
 	}
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	refusals, _ := v.cluster.DeletionRefusals(ctx, names...) // a missing mark is harmless: the brokers still refuse
+	refusals, _ := health.DeletionRefusals(ctx, v.cluster, names...) // a missing mark is harmless: the brokers still refuse
 	return refusals
 }
 

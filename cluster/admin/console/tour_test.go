@@ -23,7 +23,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas"
 )
@@ -97,7 +99,7 @@ func TestBrowserOnASecureCluster(t *testing.T) {
 	b.follow("button", "Log out")
 	b.submit("form", values("user", hostileUser, "password", userPassword))
 	b.want(hostileUser, "Overview")
-	w.check(w.cluster.DeletePassword(w.ctx, hostileUser, "SCRAM-SHA-256"))
+	w.check(access.DeletePassword(w.ctx, w.cluster, hostileUser, "SCRAM-SHA-256"))
 	b.awaitURL("/login")
 	b.want("Your session has ended")
 }
@@ -185,13 +187,13 @@ func (b *browser) tour() {
 	b.follow("nav a", "Mirrors")
 	if len(b.nodes) > 0 {
 		b.want("There are no mirrors", "kraftgo mirror create old --from")
-	} else if _, err := b.cluster.Mirrors(b.ctx); errors.Is(err, operate.ErrNoMirrors) {
+	} else if _, err := mirrors.List(b.ctx, b.cluster); errors.Is(err, mirrors.ErrNoMirrors) {
 		b.want("Mirrors need kraftgo")
 	}
 	b.follow("nav a", "Backup")
 	if len(b.nodes) > 0 {
 		b.want("Newest consistent restore point", b.bucket, "There are no marks")
-	} else if _, _, err := b.cluster.BackupTopics(b.ctx, ""); errors.Is(err, operate.ErrNoBackups) {
+	} else if _, _, err := backups.Topics(b.ctx, b.cluster, ""); errors.Is(err, backups.ErrNoBackups) {
 		b.want("A backup needs kraftgo")
 	}
 	b.run(func(a action) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/transactions"
 )
 
 func transactionsPage(v *visit) {
@@ -19,8 +20,8 @@ func transactionsPage(v *visit) {
 }
 
 func (v *visit) openTransactions(ctx context.Context) (*content, error) {
-	states := slices.DeleteFunc(slices.Clone(operate.TransactionStates), func(s operate.TransactionState) bool { return !s.IsOpen() })
-	list, err := v.cluster.Transactions(ctx, operate.TransactionFilter{States: states})
+	states := slices.DeleteFunc(slices.Clone(transactions.TransactionStates), func(s transactions.TransactionState) bool { return !s.IsOpen() })
+	list, err := transactions.List(ctx, v.cluster, transactions.TransactionFilter{States: states})
 	t := newTable("No transaction that you may see is open.", "Transactional id", "State", "~Topics", "#Open for", "#Producer", "#Coordinator", "")
 	for _, x := range list {
 		state := badge(string(x.State), "note")
@@ -40,7 +41,7 @@ func (v *visit) addTransactionTopics(ctx context.Context, rows [][]cell) {
 	for _, row := range rows {
 		ids = append(ids, row[id].Text)
 	}
-	described, _ := v.cluster.DescribeTransactions(ctx, ids...)
+	described, _ := transactions.Describe(ctx, v.cluster, ids...)
 	for _, d := range described {
 		if i, names := slices.Index(ids, d.ID), slices.Sorted(maps.Keys(d.Partitions)); i >= 0 && len(names) == 1 {
 			rows[i][topics] = topicCell(names[0])
@@ -51,7 +52,7 @@ func (v *visit) addTransactionTopics(ctx context.Context, rows [][]cell) {
 }
 
 func (v *visit) hangingTransactions(ctx context.Context) (*content, error) {
-	found, err := v.cluster.FindHanging(ctx, nil, operate.NoBroker)
+	found, err := transactions.FindHanging(ctx, v.cluster, nil, operate.NoBroker)
 	c := &content{
 		Text:  "A hanging transaction is open in a partition although no coordinator knows it. Consumers with read_committed wait at its start forever.",
 		Table: newTable("None was found in the topics that you may see.", "Topic", "#Partition", "#Start offset", "#Producer", "Last record (UTC)", ""),
@@ -68,7 +69,7 @@ func (v *visit) hangingTransactions(ctx context.Context) (*content, error) {
 
 func planAbort(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	id := v.param("id")
-	list, err := v.cluster.DescribeTransactions(ctx, id)
+	list, err := transactions.Describe(ctx, v.cluster, id)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +81,7 @@ func planAbort(ctx context.Context, v *visit, _ url.Values) (*change, error) {
 	return &change{
 		summary: "The records of this transaction will be discarded, and its producer is fenced: the application must start again.", preview: t,
 		button: "Abort", confirm: id, Done: "The transaction was aborted.", next: "/transactions", Command: v.command("txn abort", []string{id}),
-		apply: func(ctx context.Context) error { return v.cluster.AbortDescribedTransaction(ctx, list[0]) },
+		apply: func(ctx context.Context) error { return transactions.AbortDescribed(ctx, v.cluster, list[0]) },
 		basis: []any{list[0].ProducerID, list[0].StartTimestamp},
 	}, list[0].CheckAbort()
 }
@@ -91,11 +92,11 @@ func planAbortHanging(ctx context.Context, v *visit, _ url.Values) (*change, err
 		return nil, err
 	}
 	at := operate.TopicPartition{Topic: v.param("topic"), Partition: partition}
-	h, err := v.cluster.HangingAt(ctx, at, offset)
+	h, err := transactions.HangingAt(ctx, v.cluster, at, offset)
 	return &change{
 		summary: fmt.Sprintf("The records of producer %d in %s from offset %d on will be discarded, and consumers with read_committed continue.", h.ProducerID, at, offset),
 		button:  "Abort", confirm: at.Topic, Done: "The transaction was aborted.", next: "/transactions",
 		Command: v.command("txn abort", nil, flag("topic", at.Topic), flag("partition", itoa(partition)), flag("start-offset", itoa(offset))),
-		apply:   func(ctx context.Context) error { return v.cluster.AbortHanging(ctx, h) },
+		apply:   func(ctx context.Context) error { return transactions.AbortHanging(ctx, v.cluster, h) },
 	}, err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 )
 
 const (
@@ -37,7 +38,7 @@ type endSample struct {
 }
 
 type watchedGroup struct {
-	group           operate.Group
+	group           groups.Group
 	lookedAt        time.Time
 	records, behind []point
 }
@@ -84,21 +85,21 @@ func (w *watch) rates(ends offsets, now time.Time) map[operate.TopicPartition]fl
 }
 
 // lagOf returns the lag of a group in records and milliseconds. Each is NaN if that of a partition is not known.
-func lagOf(d operate.GroupDescription) (records, millis float64) {
+func lagOf(d groups.GroupDescription) (records, millis float64) {
 	lag := d.Lag()
 	records, millis = float64(lag.Records), float64(lag.BehindMillis)
 	if lag.IsPartial {
 		records = math.NaN()
 	}
-	if slices.ContainsFunc(d.Offsets, func(p operate.GroupPartition) bool { return p.Committed != nil && p.BehindMillis == nil }) {
+	if slices.ContainsFunc(d.Offsets, func(p groups.GroupPartition) bool { return p.Committed != nil && p.BehindMillis == nil }) {
 		millis = math.NaN()
 	}
 	return records, millis
 }
 
 // noteGroup adds a group's lag to its history, and returns that. With isLook, it begins or renews the watch.
-func (w *watch) noteGroup(d operate.GroupDescription, isLook bool) (records, behind []point) {
-	g := operate.Group{Group: d.Group, Type: d.Type}
+func (w *watch) noteGroup(d groups.GroupDescription, isLook bool) (records, behind []point) {
+	g := groups.Group{Group: d.Group, Type: d.Type}
 	lag, millis := lagOf(d)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -123,7 +124,7 @@ func (s *session) takeSamples() {
 	defer cancel()
 	s.watch.mu.Lock()
 	s.watch.groups = slices.DeleteFunc(s.watch.groups, func(g *watchedGroup) bool { return time.Since(g.lookedAt) > idleTimeout })
-	var groups []operate.Group
+	var groups []groups.Group
 	for _, g := range s.watch.groups {
 		groups = append(groups, g.group)
 	}

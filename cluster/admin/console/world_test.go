@@ -32,6 +32,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 )
@@ -173,7 +175,7 @@ func (w *world) join(group, topic string, more ...kgo.Opt) *kgo.Client {
 	w.Helper()
 	c := w.client(append([]kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(), kgo.ClientID("client" + hostile), kgo.HeartbeatInterval(10 * time.Second)}, more...)...)
 	wait.Until(w.T, "the member has partitions", func() bool {
-		members, _ := w.cluster.FindMembers(w.ctx, group)
+		members, _ := groups.FindMembers(w.ctx, w.cluster, group)
 		return len(members) > 0 && len(members[0].Assignment) > 0
 	})
 	return c
@@ -194,7 +196,7 @@ func (w *world) addUser(name string, grants ...string) {
 	for _, grant := range grants {
 		w.grant(name, grant)
 	}
-	w.check(w.cluster.SetPassword(w.ctx, name, userPassword, operate.Credential{Mechanism: operate.ScramSHA256, Iterations: 4096}))
+	w.check(access.SetPassword(w.ctx, w.cluster, name, userPassword, access.Credential{Mechanism: access.ScramSHA256, Iterations: 4096}))
 	wait.Until(w.T, "the brokers know the user", func() bool { return w.accepts(name, userPassword) })
 }
 
@@ -213,7 +215,7 @@ func (w *world) grant(user, words string) {
 	words, host, _ := strings.Cut(words, " from ")
 	list, err := syntax.ACLWords{Words: append([]string{user}, strings.Fields(words)...), Host: host}.ACLs()
 	w.check(err)
-	w.check(w.cluster.AddACLs(w.ctx, list...))
+	w.check(access.AddACLs(w.ctx, w.cluster, list...))
 	w.awaitMetadata()
 }
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/bundle"
 	"github.com/kraftgo/kraftgo/storage/base/requestlog"
 )
 
@@ -109,7 +109,7 @@ func cleanTrace(trace string, config map[string]string) string {
 	if len(trace) > maxTraceBytes {
 		trace = trace[:strings.LastIndexByte(trace[:maxTraceBytes], '\n')+1] + "..."
 	}
-	return operate.HideSecretsIn(trace, secretsOf(config))
+	return bundle.HideSecretsIn(trace, secretsOf(config))
 }
 
 // Pause stops the work of a connector and its tasks, until it is resumed.

@@ -5,16 +5,16 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/bundle"
 )
 
-// Each plugin names its settings as it likes. So beside the names that [operate.Secrets] knows, every
+// Each plugin names its settings as it likes. So beside the names that [bundle.Secrets] knows, every
 // name counts that ends like that of a key or a login. To hide a harmless value costs little.
 var secretNameEnd = regexp.MustCompile(`(?i)(?:key|keys|keytab|pass|auth|authorization|headers|license|signature|sas)(?:[._-]?(?:file|json|base64|pem|content))?$`)
 
 // secretsOf returns the texts of a configuration that no trace may show.
 func secretsOf(config map[string]string) (secrets []string) {
-	values := operate.Secrets(config)
+	values := bundle.Secrets(config)
 	for name, value := range config {
 		if secretNameEnd.MatchString(name) && value != "true" && value != "false" {
 			values = append(values, value)

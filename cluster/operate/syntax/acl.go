@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
@@ -42,7 +42,7 @@ func ResourceTypeOf(word string) (auth.ResourceType, error) {
 	}
 	var known []string
 	for _, k := range []auth.ResourceType{auth.Topic, auth.Group, auth.Cluster, auth.TransactionalID, auth.DelegationToken, auth.UserResource} {
-		known = append(known, operate.CommandWord(k))
+		known = append(known, access.CommandWord(k))
 	}
 	if meant := config.NearestOf(known, word, 2); meant != "" {
 		return 0, fmt.Errorf("no resource %q; did you mean %s?", word, meant)
@@ -64,7 +64,7 @@ func ResourceOf(words []string) (auth.Resource, error) {
 		return auth.ClusterResource, nil
 	}
 	if len(words) < 2 || words[1] == "" {
-		return auth.Resource{}, fmt.Errorf("which %[1]s? Give its name after the word %[1]s", operate.CommandWord(kind))
+		return auth.Resource{}, fmt.Errorf("which %[1]s? Give its name after the word %[1]s", access.CommandWord(kind))
 	}
 	name := words[1]
 	if kind == auth.UserResource && name != "*" {
@@ -97,12 +97,12 @@ func OperationsOf(text string, resourceType auth.ResourceType, shorthands ...str
 		}
 		known := append([]string{"all"}, shorthands...)
 		for _, op := range OperationsOn[resourceType] {
-			known = append(known, operate.CommandWord(op))
+			known = append(known, access.CommandWord(op))
 		}
 		if meant := config.NearestOf(known, word, 2); meant != "" {
 			return nil, fmt.Errorf("no operation %q; did you mean %s?", word, meant)
 		}
-		return nil, fmt.Errorf("there is no %q on a %s; want %s", word, operate.CommandWord(resourceType), strings.Join(known, ", "))
+		return nil, fmt.Errorf("there is no %q on a %s; want %s", word, access.CommandWord(resourceType), strings.Join(known, ", "))
 	}
 	return out, nil
 }
@@ -118,7 +118,7 @@ type ACLWords struct {
 }
 
 // ACLs returns the ACLs that the arguments and flags stand for.
-func (w ACLWords) ACLs() ([]operate.ACL, error) {
+func (w ACLWords) ACLs() ([]access.ACL, error) {
 	resource, err := ResourceOf(w.Words[2:])
 	if err != nil {
 		return nil, err
@@ -137,13 +137,13 @@ func (w ACLWords) ACLs() ([]operate.ACL, error) {
 	case w.Group != "" && !slices.Contains(what, consumeWord):
 		return nil, errors.New(group + " goes with consume; rules for a group alone end with: group NAME")
 	}
-	template := operate.ACL{Principal: PrincipalOf(w.Words[0]), Deny: w.Deny, Host: operate.AnyHost}
-	if w.Host != "" && w.Host != operate.AnyHost {
+	template := access.ACL{Principal: PrincipalOf(w.Words[0]), Deny: w.Deny, Host: access.AnyHost}
+	if w.Host != "" && w.Host != access.AnyHost {
 		if template.Host, err = ParseHost(host, w.Host, true); err != nil {
 			return nil, err
 		}
 	}
-	var out []operate.ACL
+	var out []access.ACL
 	add := func(target auth.Resource, operations ...auth.Operation) {
 		a := template
 		a.Type, a.Name = target.Type, target.Name

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -28,7 +28,7 @@ func CheckUserName(name string) error {
 }
 
 // AdministratorOf returns the user whom an ACL lets manage users and ACLs, if it does that.
-func AdministratorOf(a operate.ACL) (user string, ok bool) {
+func AdministratorOf(a access.ACL) (user string, ok bool) {
 	user, isUser := strings.CutPrefix(a.Principal, "User:")
 	return user, isUser && !a.Deny && a.Type == auth.Cluster && (a.Operation == auth.Alter || a.Operation == auth.OpAll)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
@@ -20,10 +20,10 @@ var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
 
 // ACLWarnings returns a sentence for each ACL that does not match what it seems to. ACLs that differ
 // only in their operations share one.
-func ACLWarnings(settings operate.ACLSettings, list ...operate.ACL) (warnings []string) {
+func ACLWarnings(settings access.ACLSettings, list ...access.ACL) (warnings []string) {
 	for _, a := range list {
 		if a.Operation != auth.OpAll && !slices.Contains(OperationsOn[a.Type], a.Operation) {
-			warnings = append(warnings, fmt.Sprintf("the ACL '%s' has no effect: brokers never check %s on a %s", a, operate.CommandWord(a.Operation), operate.CommandWord(a.Type)))
+			warnings = append(warnings, fmt.Sprintf("the ACL '%s' has no effect: brokers never check %s on a %s", a, access.CommandWord(a.Operation), access.CommandWord(a.Type)))
 		}
 		permission := "ALLOW"
 		if a.Deny {
@@ -41,13 +41,13 @@ func ACLWarnings(settings operate.ACLSettings, list ...operate.ACL) (warnings []
 }
 
 // HasValidHost reports whether the host of an ACL is an address, a network or the wildcard.
-func HasValidHost(a operate.ACL) bool {
+func HasValidHost(a access.ACL) bool {
 	_, err := ParseHost("--host", a.Host, true)
-	return err == nil || a.Host == operate.AnyHost
+	return err == nil || a.Host == access.AnyHost
 }
 
 // whyNoResource returns why an ACL misses the resources that it seems to name, as the end of a sentence, or "".
-func whyNoResource(a operate.ACL) string {
+func whyNoResource(a access.ACL) string {
 	switch {
 	case a.Name == "*" && !a.Prefix:
 		return ""
@@ -62,7 +62,7 @@ func whyNoResource(a operate.ACL) string {
 }
 
 // whyNoClient is whyNoResource for the principal and the host.
-func whyNoClient(settings operate.ACLSettings, a operate.ACL) string {
+func whyNoClient(settings access.ACLSettings, a access.ACL) string {
 	const spelling = "a user is written as User:NAME, and a group is written as Group:NAME"
 	kind, name, _ := strings.Cut(a.Principal, ":")
 	principal, _ := auth.ParsePrincipal(a.Principal) // a malformed one is no super user
@@ -100,8 +100,8 @@ func doubtName(name string) string {
 }
 
 // QuotaWarnings returns a sentence for each name of a quota that does not match the clients that it seems to.
-func QuotaWarnings(entity operate.QuotaEntity) (warnings []string) {
-	for _, part := range []string{operate.QuotaUser, operate.QuotaClientID} {
+func QuotaWarnings(entity access.QuotaEntity) (warnings []string) {
+	for _, part := range []string{access.QuotaUser, access.QuotaClientID} {
 		name := entity[part]
 		if name == nil {
 			continue
@@ -109,7 +109,7 @@ func QuotaWarnings(entity operate.QuotaEntity) (warnings []string) {
 		why := doubtName(*name)
 		if strings.Contains(*name, "*") {
 			why = "matches only a name that has the character * in it; quotas have defaults, and no wildcards"
-		} else if part == operate.QuotaUser && beginsWithType(*name) {
+		} else if part == access.QuotaUser && beginsWithType(*name) {
 			why = "matches only that name, with its colon; a quota names one user, without a type"
 		}
 		if why != "" {
@@ -121,9 +121,9 @@ func QuotaWarnings(entity operate.QuotaEntity) (warnings []string) {
 
 // CheckDenies refuses a DENY that is written so that it misses what it seems to name. Its author would take
 // the resource for protected.
-func CheckDenies(list ...operate.ACL) error {
-	denies := slices.DeleteFunc(slices.Clone(list), func(a operate.ACL) bool { return !a.Deny })
-	if warnings := ACLWarnings(operate.ACLSettings{}, denies...); len(warnings) > 0 {
+func CheckDenies(list ...access.ACL) error {
+	denies := slices.DeleteFunc(slices.Clone(list), func(a access.ACL) bool { return !a.Deny })
+	if warnings := ACLWarnings(access.ACLSettings{}, denies...); len(warnings) > 0 {
 		return fmt.Errorf("%s. Correct it, or add it as it is with --force", warnings[0])
 	}
 	return nil

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/security/quota"
 )
 
@@ -28,8 +28,8 @@ var QuotaKinds = []QuotaKind{
 }
 
 // CheckQuotaFlag returns an error if brokers do not have this kind of quota for the clients.
-func CheckQuotaFlag(k QuotaKind, entity operate.QuotaEntity) error {
-	_, hasAddress := entity[operate.QuotaAddress]
+func CheckQuotaFlag(k QuotaKind, entity access.QuotaEntity) error {
+	_, hasAddress := entity[access.QuotaAddress]
 	if hasAddress != (k.Key == quota.ConnectionRate) {
 		return fmt.Errorf("--%s does not go with these clients: an address has only the quota --connections, and users and client ids have only the others", k.Flag)
 	}

@@ -64,8 +64,8 @@ var (
 		field(10_002, "Backup", listRequest, alterRequest), field(10_002, "Backup", listResponse, alterResponse))
 )
 
-// Mirror returns the call about mirrors. Q and A are operate.MirrorRequest and
-// operate.MirrorResponse. They are parameters because package operate imports this one.
+// Mirror returns the call about mirrors. Q and A are mirrors.Request and
+// mirrors.Response. They are parameters because package operate imports this one.
 func Mirror[Q, A any]() Call[Q, A] { return call[Q, A](mirrorRequest, mirrorResponse) }
 
 // ShareDetails asks for the state of a share group's records in each partition.

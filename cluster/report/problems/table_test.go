@@ -108,7 +108,7 @@ var irregularConstants = map[string]string{
 
 func TestConstantsReference(t *testing.T) {
 	text := "// Code generated from problems/table.go by 'go generate ./cmd/kraftgo'. DO NOT EDIT.\n\npackage operate\n\n" +
-		"// The kinds of the problems and notes of [Health]. 'kraftgo manual troubleshooting' explains each.\nconst (\n"
+		"// The kinds of the problems and notes of health.Health. 'kraftgo manual troubleshooting' explains each.\nconst (\n"
 	for _, row := range Table {
 		if row.Name == OnlyAlert {
 			continue

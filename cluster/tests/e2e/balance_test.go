@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/acked"
 )
 
@@ -193,7 +194,7 @@ func TestClientToolReplacesAMoveOfTheBalancer(t *testing.T) {
 	f.run("config", "set", "topic", "t", "leader.replication.throttled.replicas=*")
 	f.run("config", "set", "broker", "1", "leader.replication.throttled.rate=1")
 	joinNode(t, f.nodes[0], shortBalanceDelay...)
-	var moves []operate.MoveStatus
+	var moves []moves.MoveStatus
 	f.waitUntil("the balancer moves a partition", func() bool {
 		return json.Unmarshal([]byte(f.run("reassign", "status", "--format", "json")), &moves) == nil && len(moves) > 0
 	})

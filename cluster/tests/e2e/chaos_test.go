@@ -21,6 +21,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/admincall"
 	"github.com/kraftgo/kraftgo/cluster/tests/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/acked"
@@ -489,7 +490,7 @@ func (a *testbed) awaitDemotions(what string, waitMs func(admincall.BrokerNote) 
 				deadlines[n.Broker] = time.Now().Add(min(wait, longestWait) + 30*time.Second)
 			}
 			if time.Now().After(deadlines[n.Broker]) {
-				health, err := operate.NewClient(client).Health(a.t.Context())
+				health, err := health.Get(a.t.Context(), operate.NewClient(client))
 				a.t.Fatalf("broker %d is still demoted; want that it %s in the announced time. The health is %+v (%v)", n.Broker, what, health, err)
 			}
 		}

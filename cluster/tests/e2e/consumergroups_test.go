@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 )
 
 // groupRun writes numbered records to a topic all the time, and notes those that the members of a
@@ -144,10 +145,10 @@ func (r *groupRun) await(problem func() string) {
 
 // awaitStable waits until the group has a type, and a number of members with equal shares, and until
 // the records that were written before are processed.
-func (r *groupRun) awaitStable(groupType operate.GroupType, members int) {
+func (r *groupRun) awaitStable(groupType groups.GroupType, members int) {
 	r.t.Helper()
 	r.await(func() string {
-		groups, err := operate.NewClient(r.client).DescribeGroups(r.t.Context(), movingName)
+		groups, err := groups.DescribeMany(r.t.Context(), operate.NewClient(r.client), movingName)
 		if err != nil {
 			return err.Error()
 		}
@@ -224,14 +225,14 @@ func TestClientsWithTheConsumerProtocol(t *testing.T) {
 				start = func() func() { return r.startMember("consumer") }
 			}
 			endFirst := start()
-			r.awaitStable(operate.ConsumerGroup, 1)
+			r.awaitStable(groups.ConsumerGroup, 1)
 			r.startMember("classic")
-			r.awaitStable(operate.ConsumerGroup, 2)
+			r.awaitStable(groups.ConsumerGroup, 2)
 			endSecond := start()
-			r.awaitStable(operate.ConsumerGroup, 3)
+			r.awaitStable(groups.ConsumerGroup, 3)
 			endFirst()
 			endSecond()
-			r.awaitStable(operate.ClassicGroup, 1)
+			r.awaitStable(groups.ClassicGroup, 1)
 			r.finish()
 		})
 	}
@@ -248,15 +249,15 @@ func TestAGroupMigratesUnderLoad(t *testing.T) {
 	for i := range members {
 		members[i] = r.startMember("classic")
 	}
-	r.awaitStable(operate.ClassicGroup, len(members))
-	for _, protocol := range []operate.GroupType{operate.ConsumerGroup, operate.ClassicGroup} {
+	r.awaitStable(groups.ClassicGroup, len(members))
+	for _, protocol := range []groups.GroupType{groups.ConsumerGroup, groups.ClassicGroup} {
 		for round := range 6 {
 			for i := round; i < len(members); i += 6 {
 				members[i]()
 				members[i] = r.startMember(string(protocol))
 			}
 			if node := nodes[round/2]; round%2 == 0 {
-				map[operate.GroupType]func(){operate.ConsumerGroup: node.stop, operate.ClassicGroup: node.kill}[protocol]()
+				map[groups.GroupType]func(){groups.ConsumerGroup: node.stop, groups.ClassicGroup: node.kill}[protocol]()
 				node.restart()
 				waitUntilInSync(t, kadm.NewClient(r.client), movingName)
 			}
@@ -272,7 +273,7 @@ func TestClientToolsWithConsumerGroups(t *testing.T) {
 	k, p := kafkaTools(t), startNodeForClient(t)
 	r := startGroupRun(t, []*process{p}, 2)
 	end := r.startMember("consumer")
-	r.awaitStable(operate.ConsumerGroup, 1)
+	r.awaitStable(groups.ConsumerGroup, 1)
 	const groups = "consumer.group.ConsumerGroupCommand"
 	with := func(args ...string) []string { return append([]string{"--bootstrap-server", p.clientAddr}, args...) }
 	k.run("", "GroupsCommand", with("--list"), []string{`moving +Consumer +consumer`})

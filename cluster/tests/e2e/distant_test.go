@@ -23,6 +23,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/tcpproxy"
 )
 
@@ -104,7 +105,7 @@ func (g *distantGroup) await(problem func() string) time.Duration {
 func (g *distantGroup) awaitMembers(n int, isSettled bool) {
 	g.t.Helper()
 	g.await(func() string {
-		groups, err := operate.NewClient(g.client).DescribeGroups(g.t.Context(), distantName)
+		groups, err := groups.DescribeMany(g.t.Context(), operate.NewClient(g.client), distantName)
 		if err != nil {
 			return err.Error()
 		}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/storage/room"
 )
 
@@ -82,7 +83,7 @@ func (c *tinyDisks) awaitHealth(what string, isWanted func([]operate.Problem) bo
 	c.t.Helper()
 	client := operate.NewClient(c.client())
 	eventuallyWithin(c.t, 90*time.Second, what, func() error {
-		h, err := client.Health(c.ctx)
+		h, err := health.Get(c.ctx, client)
 		if err == nil && !isWanted(h.Problems) {
 			err = fmt.Errorf("%+v", h.Problems)
 		}
@@ -117,7 +118,7 @@ func (c *tinyDisks) awaitRefusal(topic string) {
 		if err := c.produce(client, topic); !errors.Is(err, kerr.KafkaStorageError) {
 			return fmt.Errorf("it gets %v", err)
 		}
-		why, err := operate.NewClient(client).WriteProblems(c.ctx, topic, nil, true)
+		why, err := health.WriteProblems(c.ctx, operate.NewClient(client), topic, nil, true)
 		if text := fmt.Sprint(why); !strings.Contains(text, "is full") && !strings.Contains(text, "no space left") {
 			return fmt.Errorf("the reason is %s (error %v)", text, err)
 		}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cluster/tests/e2e/chaos"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/tcpproxy"
@@ -281,7 +282,7 @@ func (m *migration) create() {
 	if err != nil {
 		m.t.Fatalf("kraftgo mirror create: %v: %s", err, stderr)
 	}
-	plan := parseJSON[operate.MirrorPlan](m.t, string(stdout))
+	plan := parseJSON[mirrors.Plan](m.t, string(stdout))
 	m.logf("the mirror copies %d topics, %d groups, %d ACLs and %d quotas, and needs %d MB; not copied: %v", len(plan.Topics), len(plan.Groups), plan.ACLs, plan.Quotas, plan.Bytes/1e6, plan.NotCarried)
 	if len(plan.MissingRights) > 0 || !hasLeastRights() && !slices.Contains(plan.MissingUsers, "alice") {
 		m.t.Errorf("the missing rights are %q and the missing users %q; want no rights, and alice", plan.MissingRights, plan.MissingUsers)
@@ -291,7 +292,7 @@ func (m *migration) create() {
 		if m.t.Failed() { // the context of the test has ended
 			ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 			defer cancel()
-			status, err := operate.NewClient(m.target).Mirror(ctx, mirrorName)
+			status, err := mirrors.Get(ctx, operate.NewClient(m.target), mirrorName)
 			m.t.Logf("the mirror (%v): %+v", err, status)
 		}
 	})
@@ -322,9 +323,9 @@ func (m *migration) waitUntilCopied() {
 	for fewestMissing := int64(1 << 62); fewestMissing > 0; {
 		eventually(m.t, "more records are copied", func() error {
 			pauseFor(m.t, 500*time.Millisecond)
-			status, err := operate.NewClient(m.target).Mirror(ctx, mirrorName)
+			status, err := mirrors.Get(ctx, operate.NewClient(m.target), mirrorName)
 			for _, topic := range status.TopicStates {
-				if topic.State == operate.MirrorStopped {
+				if topic.State == mirrors.StateStopped {
 					m.t.Fatalf("%s is stopped: %+v", topic.Topic, topic.Problems)
 				}
 			}
@@ -361,10 +362,10 @@ func (m *migration) checkOpenTransactions(topics ...string) {
 	})
 }
 
-func (m *migration) cutOver() (operate.MirrorSwitch, error) {
+func (m *migration) cutOver() (mirrors.Switch, error) {
 	ctx, cancel := context.WithTimeout(m.t.Context(), 2*time.Minute)
 	defer cancel()
-	return operate.NewClient(m.target).CutOver(ctx, mirrorName, operate.CutOverOptions{AcceptDefaults: true}) // Kafka has a longer retention
+	return mirrors.CutOver(ctx, operate.NewClient(m.target), mirrorName, mirrors.CutOverOptions{AcceptDefaults: true}) // Kafka has a longer retention
 }
 
 // checkGroup checks that a member gets each committed record that it has not read from Kafka, once,

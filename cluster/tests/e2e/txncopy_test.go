@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/transactions"
 )
 
 // copyPartitions is the number of partitions of the topics that are copied.
@@ -187,7 +188,7 @@ func (c *txnCluster) checkNothingOpen(admin *kadm.Client) {
 	cluster, start := operate.NewClient(client), time.Now()
 	for {
 		err := func() error {
-			open, err := cluster.Transactions(c.t.Context(), operate.TransactionFilter{OpenLongerThan: 1})
+			open, err := transactions.List(c.t.Context(), cluster, transactions.TransactionFilter{OpenLongerThan: 1})
 			if err != nil || len(open) > 0 {
 				return fmt.Errorf("open transactions %+v (%v)", open, err)
 			}
@@ -211,7 +212,7 @@ func (c *txnCluster) checkNothingOpen(admin *kadm.Client) {
 			return
 		}
 		if time.Since(start) > time.Minute {
-			hanging, herr := cluster.FindHanging(c.t.Context(), nil, operate.NoBroker)
+			hanging, herr := transactions.FindHanging(c.t.Context(), cluster, nil, operate.NoBroker)
 			c.t.Errorf("a minute after the end: %v; hanging: %+v (%v)", err, hanging, herr)
 			return
 		}

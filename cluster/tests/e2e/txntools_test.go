@@ -17,6 +17,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/transactions"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -132,16 +133,16 @@ func TestTransactionCommands(t *testing.T) {
 	if response, err := empty.RequestWith(ctx, client); err != nil || response.ErrorCode != 0 {
 		t.Fatal(err, response)
 	}
-	want := map[string]operate.TransactionState{
-		"ongoing": operate.TransactionOngoing, "committed": operate.TransactionCompleteCommit, "aborted": operate.TransactionCompleteAbort,
-		"empty": operate.TransactionEmpty,
+	want := map[string]transactions.TransactionState{
+		"ongoing": transactions.TransactionOngoing, "committed": transactions.TransactionCompleteCommit, "aborted": transactions.TransactionCompleteAbort,
+		"empty": transactions.TransactionEmpty,
 	}
 	eventually(t, "'txn list' shows all ids with their states", func() error {
 		stdout, stderr, err := c.command("txn", "list", "--format", "json")
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, stderr)
 		}
-		list := parseJSON[[]operate.Transaction](t, stdout)
+		list := parseJSON[[]transactions.Transaction](t, stdout)
 		for _, txn := range list {
 			if want[txn.ID] != txn.State || (txn.OpenMillis != nil) != txn.State.IsOpen() {
 				return fmt.Errorf("got %+v, want state %s", txn, want[txn.ID])
@@ -165,7 +166,7 @@ func TestTransactionCommands(t *testing.T) {
 		{[]string{"--open-longer", "10ms", "--state", "empty"}, ""},
 	} {
 		var ids []string
-		for _, txn := range parseJSON[[]operate.Transaction](t, c.mustCommand(append([]string{"txn", "list", "--format", "json"}, f.flags...)...)) {
+		for _, txn := range parseJSON[[]transactions.Transaction](t, c.mustCommand(append([]string{"txn", "list", "--format", "json"}, f.flags...)...)) {
 			ids = append(ids, txn.ID)
 		}
 		if got := strings.Join(ids, " "); got != f.want {
@@ -205,12 +206,12 @@ func (c *txnCluster) checkPreparing(admin *kadm.Client) {
 	t, ctx := c.t, c.t.Context()
 	t.Helper()
 	client := c.beginTransaction("preparing", "t", 0)
-	describe := func() (operate.TransactionDescription, error) {
+	describe := func() (transactions.TransactionDescription, error) {
 		stdout, stderr, err := c.command("txn", "describe", "preparing", "--format", "json")
 		if err != nil {
-			return operate.TransactionDescription{}, fmt.Errorf("%w: %s", err, stderr)
+			return transactions.TransactionDescription{}, fmt.Errorf("%w: %s", err, stderr)
 		}
-		return parseJSON[[]operate.TransactionDescription](t, stdout)[0], nil
+		return parseJSON[[]transactions.TransactionDescription](t, stdout)[0], nil
 	}
 	d, err := describe()
 	if err != nil {
@@ -235,7 +236,7 @@ func (c *txnCluster) checkPreparing(admin *kadm.Client) {
 	// A command may ask the suspended broker for the coordinator, and get no answer.
 	eventually(t, "the transaction is described", func() error {
 		d, err := describe()
-		if err == nil && (d.State != operate.TransactionPrepareCommit || !slices.Contains(d.Partitions["t"], partition) || d.OpenMillis == nil || d.TimeoutMillis != 300_000) {
+		if err == nil && (d.State != transactions.TransactionPrepareCommit || !slices.Contains(d.Partitions["t"], partition) || d.OpenMillis == nil || d.TimeoutMillis != 300_000) {
 			err = fmt.Errorf("got %+v; want state PrepareCommit, partition %d among its partitions, and a timeout of 5 minutes", d, partition)
 		}
 		return err
@@ -249,7 +250,7 @@ func (c *txnCluster) checkPreparing(admin *kadm.Client) {
 	resume()
 	eventually(t, "the transaction is complete after the leader has answered", func() error {
 		d, err := describe()
-		if err == nil && (d.State != operate.TransactionCompleteCommit || d.OpenMillis != nil || len(d.Partitions) > 0) {
+		if err == nil && (d.State != transactions.TransactionCompleteCommit || d.OpenMillis != nil || len(d.Partitions) > 0) {
 			err = fmt.Errorf("got %+v", d)
 		}
 		return err
@@ -264,7 +265,7 @@ func (c *txnCluster) checkHanging(admin *kadm.Client) {
 	before := committedEnd(t, admin, "t", 2)
 	c.beginHangingTransaction(admin, "t", 2, producer)
 	for _, words := range [][]string{{}, {"t"}, {"t:2"}} {
-		found := parseJSON[[]operate.HangingTransaction](t, c.mustCommand(append([]string{"txn", "hanging", "--format", "json"}, words...)...))
+		found := parseJSON[[]transactions.HangingTransaction](t, c.mustCommand(append([]string{"txn", "hanging", "--format", "json"}, words...)...))
 		if len(found) != 1 || found[0].Topic != "t" || found[0].Partition != 2 || found[0].ProducerID != producer || found[0].StartOffset != before {
 			t.Errorf("txn hanging %v: got %+v, want the transaction of producer %d at offset %d of t:2", words, found, int64(producer), before)
 		}
@@ -292,7 +293,7 @@ func (c *txnCluster) checkHanging(admin *kadm.Client) {
 
 // compareWithKafkaTool checks that Kafka's tool, if it is installed, reports the same states,
 // producers and partitions.
-func (c *txnCluster) compareWithKafkaTool(ids map[string]operate.TransactionState) {
+func (c *txnCluster) compareWithKafkaTool(ids map[string]transactions.TransactionState) {
 	t := c.t
 	t.Helper()
 	if findMissing(clientsHome(t), "tools", "java") != "" {
@@ -302,7 +303,7 @@ func (c *txnCluster) compareWithKafkaTool(ids map[string]operate.TransactionStat
 	k := kafkaTools(t)
 	list := k.run("", "TransactionsCommand", []string{"--bootstrap-server", c.servers, "list"}, nil)
 	for id, state := range ids {
-		d := parseJSON[[]operate.TransactionDescription](t, c.mustCommand("txn", "describe", id, "--format", "json"))[0]
+		d := parseJSON[[]transactions.TransactionDescription](t, c.mustCommand("txn", "describe", id, "--format", "json"))[0]
 		if row := fmt.Sprintf(`(?m)^%s\s+%d\s+%d\s+%s\s*$`, id, d.Coordinator, d.ProducerID, state); !regexp.MustCompile(row).MatchString(list) {
 			t.Errorf("Kafka's tool lists\n%s\nwant a line that matches %s", list, row)
 		}

@@ -22,6 +22,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage"
@@ -182,7 +184,7 @@ func (c *damagedCluster) wantOffsets(want string) {
 
 func (c *damagedCluster) awaitHealth(want string) {
 	wait.Until(c, "health says "+want, func() bool {
-		health, _ := operate.NewClient(c.client).Health(c.ctx)
+		health, _ := health.Get(c.ctx, operate.NewClient(c.client))
 		return strings.Contains(fmt.Sprintf("%+v", health), want)
 	})
 }
@@ -240,9 +242,9 @@ func TestTheOtherGroupsGoOnWithoutASoundCopy(t *testing.T) {
 	c.wantOffsets("6 refused 7")
 	c.awaitHealth("the coordinator goes on without them")
 	admin := operate.NewClient(c.client)
-	plan, err := admin.PlanOffsetReset(c.ctx, "victim", operate.OffsetReset{Topics: []string{"t"}, To: &operate.Position{Kind: operate.AtStart}})
+	plan, err := groups.PlanOffsetReset(c.ctx, admin, "victim", groups.OffsetReset{Topics: []string{"t"}, To: &operate.Position{Kind: operate.AtStart}})
 	c.must(err)
-	c.must(admin.ResetOffsets(c.ctx, "victim", plan.Changes))
+	c.must(groups.ResetOffsets(c.ctx, admin, "victim", plan.Changes))
 	c.wantOffsets("6 0 7")
 	c.restartWithoutStore(func(*nodetest.HookedNode) {})
 	c.wantOffsets("6 0 7")
@@ -354,7 +356,7 @@ func (c *damagedCluster) startTransactions() func(group string, offset int64, is
 // A share group whose state is lost must not begin anew at the end of its topic.
 func TestADamagedShareStateGetsNoNewStart(t *testing.T) {
 	c := startDamagedCluster(t, 1)
-	c.must(operate.NewClient(c.client).ResetShareOffsets(c.ctx, "workers", []operate.OffsetChange{{Topic: "t"}}))
+	c.must(groups.ResetShareOffsets(c.ctx, operate.NewClient(c.client), "workers", []groups.OffsetChange{{Topic: "t"}}))
 	c.must(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "t"}).FirstErr())
 	id := c.nodes[0].Metadata().Image().Topic("t").ID
 	c.restartWithoutStore(func(n *nodetest.HookedNode) {
@@ -363,7 +365,7 @@ func TestADamagedShareStateGetsNoNewStart(t *testing.T) {
 	c.wantOffsets("6 1234567 7")
 	joined, err := (&kmsg.ShareGroupHeartbeatRequest{GroupID: "workers", MemberID: "m", SubscribedTopicNames: []string{"t"}}).RequestWith(c.ctx, c.client)
 	c.must(errors.Join(err, kerr.ErrorForCode(joined.ErrorCode)))
-	if g, err := operate.NewClient(c.client).DescribeGroup(c.ctx, operate.Group{Group: "workers", Type: operate.ShareGroup}); err != nil || len(g.Offsets) > 0 && g.Offsets[0].Committed != nil {
+	if g, err := groups.Describe(c.ctx, operate.NewClient(c.client), groups.Group{Group: "workers", Type: groups.ShareGroup}); err != nil || len(g.Offsets) > 0 && g.Offsets[0].Committed != nil {
 		t.Errorf("the group has the offsets %+v (%v), want none until it is reset", g.Offsets, err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
@@ -110,7 +111,7 @@ func (n *flipNode) flipBit(name string, random *rand.Rand) {
 func (n *flipNode) healthProblem() string {
 	c := n.client()
 	defer c.Close()
-	health, err := operate.NewClient(c).Health(nodetest.Context(n.t))
+	health, err := health.Get(nodetest.Context(n.t), operate.NewClient(c))
 	n.must(err)
 	if len(health.Problems) == 0 {
 		return ""

@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -44,7 +45,7 @@ func removeSegment(t *testing.T, n *kraftgotest.Node, index int) {
 func awaitHealth(t *testing.T, c *kgo.Client, text string) {
 	t.Helper()
 	nodetest.AwaitNoProblem(t, fmt.Sprintf("health reports %q", text), func() string {
-		h, err := operate.NewClient(c).Health(nodetest.Context(t))
+		h, err := health.Get(nodetest.Context(t), operate.NewClient(c))
 		if err != nil {
 			return err.Error()
 		}

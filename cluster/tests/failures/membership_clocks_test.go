@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata"
 )
@@ -91,7 +92,7 @@ func (c *clockCluster) awaitLeft(wantRecords int64, wantGroups int) {
 func (c *clockCluster) awaitHealth(kind operate.ProblemKind, broker int32, want bool) {
 	c.t.Helper()
 	wait.Until(c.t, fmt.Sprintf("health has %s: %t", kind, want), func() bool {
-		h, err := operate.NewClient(c.client).Health(nodetest.Context(c.t))
+		h, err := health.Get(nodetest.Context(c.t), operate.NewClient(c.client))
 		return err == nil && want == slices.ContainsFunc(h.Problems, func(p operate.Problem) bool { return p.Kind == kind && p.Broker == broker })
 	})
 }

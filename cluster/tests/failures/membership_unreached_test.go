@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
@@ -64,7 +65,7 @@ func awaitProbe(t *testing.T, n *kraftgotest.Node, path string, status int, text
 // healthProblem returns the problem of a kind that 'cluster health' reports, or the zero value.
 func healthProblem(t *testing.T, n *kraftgotest.Node, kind operate.ProblemKind) operate.Problem {
 	t.Helper()
-	h, err := operate.NewClient(nodetest.Client(t, n)).Health(nodetest.Context(t))
+	h, err := health.Get(nodetest.Context(t), operate.NewClient(nodetest.Client(t, n)))
 	if err != nil {
 		t.Fatal(err)
 	}

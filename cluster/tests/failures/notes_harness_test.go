@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata"
 )
@@ -115,7 +116,7 @@ func (s *noteSite) want(n note, text string) {
 
 // reported returns the problems about notes in the cluster's health.
 func (s *noteSite) reported() ([]operate.Problem, error) {
-	h, err := s.Health(s.ctx)
+	h, err := health.Get(s.ctx, s.Client)
 	return slices.DeleteFunc(h.Problems, func(p operate.Problem) bool { return p.Kind != "note-unreadable" }), err
 }
 

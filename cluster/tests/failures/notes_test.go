@@ -11,7 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
@@ -70,7 +72,7 @@ func newSiteWithBackup(t *testing.T) *noteSite {
 
 func (s *noteSite) awaitMark(name string) {
 	s.Helper()
-	s.awaitText("> <nil>", func() (any, error) { return s.MarkPoint(s.ctx, name) })
+	s.awaitText("> <nil>", func() (any, error) { return backups.MarkPoint(s.ctx, s.Client, name) })
 }
 
 func TestBackupPausesWithoutItsPointAndStillNotesDeletedTopics(t *testing.T) {
@@ -80,16 +82,16 @@ func TestBackupPausesWithoutItsPointAndStillNotesDeletedTopics(t *testing.T) {
 	s.write(point, garbage)
 	s.restart()
 	s.fill("served")
-	_, err := s.MarkPoint(s.ctx, "second")
+	_, err := backups.MarkPoint(s.ctx, s.Client, "second")
 	nodetest.WantError(t, err, cannotBeRead)
-	nodetest.WantError(t, s.AdoptBucket(s.ctx), cannotBeRead)
+	nodetest.WantError(t, backups.AdoptBucket(s.ctx, s.Client), cannotBeRead)
 	_, err = s.admin.DeleteTopic(s.ctx, "t")
 	s.check(err)
 
 	s.repair(point, "")
-	s.check(s.AdoptBucket(s.ctx))
+	s.check(backups.AdoptBucket(s.ctx, s.Client))
 	s.awaitMark("second")
-	_, err = s.UndeleteTopic(s.ctx, "t", backupstatus.TopicOptions{})
+	_, err = backups.UndeleteTopic(s.ctx, s.Client, "t", backupstatus.TopicOptions{})
 	s.check(err)
 	s.awaitEnd("t", 3)
 }
@@ -107,11 +109,11 @@ func TestUnreadableRestoreOfATopicKeepsItsNameAndThePoints(t *testing.T) {
 	s.repair(reserved, someID)
 	s.write(restore, garbage)
 	s.restart()
-	_, err := s.MarkPoint(s.ctx, "second")
+	_, err := backups.MarkPoint(s.ctx, s.Client, "second")
 	nodetest.WantError(t, err, cannotBeRead)
 
 	s.repair(restore, "")
-	s.check(s.CancelTopicRestore(s.ctx, "back"))
+	s.check(backups.CancelTopicRestore(s.ctx, s.Client, "back"))
 	s.fill("back")
 	s.awaitMark("second")
 }
@@ -124,7 +126,7 @@ func TestMirrorPausesAndItsTopicStaysReadOnly(t *testing.T) {
 			source, s := newNoteSite(t, nil), newNoteSite(t, nil)
 			source.fill("t")
 			create := func() error {
-				_, err := s.CreateMirror(s.ctx, "m", operate.MirrorOptions{Servers: []string{source.node.Client()}}, nil, false)
+				_, err := mirrors.Create(s.ctx, s.Client, "m", mirrors.Options{Servers: []string{source.node.Client()}}, nil, false)
 				return err
 			}
 			s.check(create())
@@ -135,16 +137,16 @@ func TestMirrorPausesAndItsTopicStaysReadOnly(t *testing.T) {
 			if s.kafka.ProduceSync(s.ctx, &kgo.Record{Topic: "t"}).FirstErr() == nil {
 				t.Fatal("a client has written to the topic; want it read-only")
 			}
-			for _, err := range []error{create(), s.ResumeMirror(s.ctx, "m"), s.DeleteMirror(s.ctx, "m")} {
+			for _, err := range []error{create(), mirrors.Resume(s.ctx, s.Client, "m"), mirrors.Delete(s.ctx, s.Client, "m")} {
 				nodetest.WantError(t, err, cannotBeRead)
 			}
-			s.awaitText("State:paused", func() (any, error) { return s.Mirror(s.ctx, "m") })
+			s.awaitText("State:paused", func() (any, error) { return mirrors.Get(s.ctx, s.Client, "m") })
 			s.awaitEnd("t", 3)
 
 			s.repair(n, former)
 			if n.key == "definition" {
 				s.parts().Duties().SetLimits(background.Limits{Overdue: time.Hour})
-				health := func() (any, error) { return s.Health(s.ctx) }
+				health := func() (any, error) { return health.Get(s.ctx, s.Client) }
 				s.awaitText("mirror m: its definition was removed", health)
 				s.check(create())
 				s.awaitText("{Problems:[] Notes:[{", health)

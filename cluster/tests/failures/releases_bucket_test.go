@@ -21,6 +21,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -100,13 +101,13 @@ func checkReleasedBackup(t *testing.T, n *cluster.Node) {
 	if local, err := kadm.NewClient(c).ListLocalLogStartOffsets(ctx, "tiered"); err != nil || local["tiered"][0].Offset != 100 {
 		t.Errorf("the local log of tiered begins at %+v (%v), want 100", local, err)
 	}
-	if _, err := operator.MarkPoint(ctx, "upgraded"); err != nil {
+	if _, err := backups.MarkPoint(ctx, operator, "upgraded"); err != nil {
 		t.Fatal(err)
 	}
 	await := func(r backupstatus.TopicRestore, err error) {
 		wait.Until(t, "the restore of "+r.Topic+" has ended", func() bool {
 			if err == nil {
-				r, err = operator.TopicRestore(ctx, r.ID)
+				r, err = backups.TopicRestore(ctx, operator, r.ID)
 			}
 			return err != nil || r.State != backupstatus.Running
 		})
@@ -114,9 +115,9 @@ func checkReleasedBackup(t *testing.T, n *cluster.Node) {
 			t.Fatalf("the restore is %+v (%v), want it done", r, err)
 		}
 	}
-	await(operator.UndeleteTopic(ctx, "gone", backupstatus.TopicOptions{}))
+	await(backups.UndeleteTopic(ctx, operator, "gone", backupstatus.TopicOptions{}))
 	checkNumbered(t, n, "gone", "gone", 100)
-	await(operator.RestoreTopic(ctx, "orders", backupstatus.TopicOptions{Point: "early", As: "then"}))
+	await(backups.RestoreTopic(ctx, operator, "orders", backupstatus.TopicOptions{Point: "early", As: "then"}))
 	checkNumbered(t, n, "then", "orders", 40)
 }
 

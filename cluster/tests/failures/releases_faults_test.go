@@ -20,6 +20,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -154,7 +155,7 @@ func checkReleasedStrictTopic(t *testing.T, n *cluster.Node) {
 // checkReleasedHistories continues the backup, and then restores a cluster from each history.
 func checkReleasedHistories(t *testing.T, dir string, n *cluster.Node) {
 	ctx := nodetest.Context(t)
-	if _, err := operate.NewClient(nodetest.ManualClient(t, []string{n.Address().Client})).MarkPoint(ctx, "upgraded"); err != nil {
+	if _, err := backups.MarkPoint(ctx, operate.NewClient(nodetest.ManualClient(t, []string{n.Address().Client})), "upgraded"); err != nil {
 		t.Fatal(err)
 	}
 	restore := func(mark string) *cluster.Node {

@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -30,7 +31,7 @@ func TestTheMigrationHandsKeptSettingsToTheCluster(t *testing.T) {
 	defer nodetest.StopNode(t, n)
 	operator := operate.NewClient(nodetest.ManualClient(t, []string{n.Address().Client}))
 	wait.Until(t, "health says that the cluster keeps the setting", func() bool {
-		h, err := operator.Health(t.Context())
+		h, err := health.Get(t.Context(), operator)
 		return err == nil && slices.ContainsFunc(h.Notes, func(p operate.Problem) bool {
 			return p.Kind == operate.SettingKeptByCluster && p.Severity == operate.Note && strings.Contains(p.Why, `offsets.retention.minutes="100000000"`)
 		})

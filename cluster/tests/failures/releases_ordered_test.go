@@ -14,6 +14,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -48,7 +50,7 @@ func TestReleasedOrderedQueuesOpen(t *testing.T) {
 			r.client = r.newClient()
 			r.operate = operate.NewClient(r.client)
 			r.wantSettings(kmsg.ConfigResourceTypeTopic, "sealed", "max.message.bytes=2008300")
-			_, err := r.operate.MarkPoint(r.ctx, "upgraded")
+			_, err := backups.MarkPoint(r.ctx, r.operate, "upgraded")
 			r.must(err)
 			r.finishSteps()
 		})
@@ -109,7 +111,7 @@ func (r *releasedSites) finishSteps() {
 	if time.Since(first.Records()[0].Timestamp) < 23*24*time.Hour {
 		r.await("[[] [] []] are delivered, and 2 blocked", func() string {
 			delivered := work()
-			g, err := r.operate.DescribeGroup(r.ctx, operate.Group{Group: group.Name, Type: operate.ShareGroup})
+			g, err := groups.Describe(r.ctx, r.operate, groups.Group{Group: group.Name, Type: groups.ShareGroup})
 			if err != nil || len(g.Offsets) != 1 || g.Offsets[0].Share == nil || g.Offsets[0].Share.Blocked == nil {
 				return fmt.Sprint(g, err)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -44,10 +45,10 @@ func TestARecoveryLosesAMirrorAndItsLevel(t *testing.T) {
 	second := kraftgotest.Start(t, nil)
 	withNode("true", func(address string, c *kgo.Client) {
 		there := nodetest.ManualClient(t, []string{second.Client()})
-		check(operate.NewClient(there).CreateMirror(ctx, "m", operate.MirrorOptions{Servers: []string{address}, Topics: "orders"}, nil, false))
-		check(operate.NewClient(there).CutOver(ctx, "m", operate.CutOverOptions{Quiet: time.Millisecond}))
+		check(mirrors.Create(ctx, operate.NewClient(there), "m", mirrors.Options{Servers: []string{address}, Topics: "orders"}, nil, false))
+		check(mirrors.CutOver(ctx, operate.NewClient(there), "m", mirrors.CutOverOptions{Quiet: time.Millisecond}))
 		check(there.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).First())
-		check(operate.NewClient(c).CreateMirror(ctx, "m", operate.MirrorOptions{Servers: []string{second.Client()}, Reverse: true}, nil, false))
+		check(mirrors.Create(ctx, operate.NewClient(c), "m", mirrors.Options{Servers: []string{second.Client()}, Reverse: true}, nil, false))
 		wait.Until(t, "the record is copied", func() bool {
 			ends, _ := kadm.NewClient(c).ListEndOffsets(ctx, "orders")
 			return ends["orders"][0].Offset == 101

@@ -23,6 +23,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata"
 )
@@ -178,7 +180,7 @@ func (r *releasedSites) checkBalancer() {
 }
 
 func (r *releasedSites) describeBilling() string {
-	g, err := r.operate.DescribeGroup(r.ctx, operate.Group{Group: "billing", Type: operate.ConsumerGroup})
+	g, err := groups.Describe(r.ctx, r.operate, groups.Group{Group: "billing", Type: groups.ConsumerGroup})
 	if err != nil {
 		return err.Error()
 	}
@@ -232,7 +234,7 @@ func (r *releasedSites) finishRebalance() {
 
 // describeWorkers counts the records in flight as waiting, since their member is gone.
 func (r *releasedSites) describeWorkers() string {
-	g, err := r.operate.DescribeGroup(r.ctx, operate.Group{Group: "workers", Type: operate.ShareGroup})
+	g, err := groups.Describe(r.ctx, r.operate, groups.Group{Group: "workers", Type: groups.ShareGroup})
 	if err != nil || len(g.Offsets) != 1 || g.Offsets[0].Share == nil {
 		return fmt.Sprint(g, err)
 	}
@@ -244,7 +246,7 @@ func (r *releasedSites) checkShareGroup() {
 	r.wantSettings(kmsg.ConfigResourceTypeGroupConfig, "workers", "share.auto.offset.reset=earliest", "share.record.lock.duration.ms=60000", "share.delivery.count.limit=7",
 		"errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")
 	r.await("6 unfinished, 2 dead, 2 letters pending, 0 lost", r.describeWorkers)
-	if g, err := r.operate.DescribeMembers(r.ctx, operate.Group{Group: "workers", Type: operate.ShareGroup}); err != nil || len(g.Members) != 1 || g.Members[0].Member != "worker" {
+	if g, err := groups.DescribeMembers(r.ctx, r.operate, groups.Group{Group: "workers", Type: groups.ShareGroup}); err != nil || len(g.Members) != 1 || g.Members[0].Member != "worker" {
 		r.t.Errorf("workers has the members %+v (%v), want worker", g.Members, err)
 	}
 }
@@ -277,11 +279,11 @@ func (r *releasedSites) finishJobs() {
 }
 
 // awaitMirror waits until the topic of a mirror has a state, and the mirror has no problem.
-func (r *releasedSites) awaitMirror(name string, state operate.MirrorState) (m operate.Mirror) {
+func (r *releasedSites) awaitMirror(name string, state mirrors.State) (m mirrors.Mirror) {
 	r.t.Helper()
 	r.await(fmt.Sprint(name, " is ", state, " []"), func() string {
 		var err error
-		if m, err = r.operate.Mirror(r.ctx, name); err != nil || len(m.TopicStates) != 1 {
+		if m, err = mirrors.Get(r.ctx, r.operate, name); err != nil || len(m.TopicStates) != 1 {
 			return fmt.Sprint(m, err)
 		}
 		return fmt.Sprint(m.TopicStates[0].Topic, " is ", m.TopicStates[0].State, " ", m.Problems)
@@ -290,21 +292,21 @@ func (r *releasedSites) awaitMirror(name string, state operate.MirrorState) (m o
 }
 
 func (r *releasedSites) checkMirrors() {
-	mirrors := map[string]operate.Mirror{}
+	listed := map[string]mirrors.Mirror{}
 	for _, name := range []string{"following", "paused", "stopped", "switching", "cut-over", "failed-over"} {
-		mirrors[name] = r.awaitMirror(name, operate.MirrorState(name))
+		listed[name] = r.awaitMirror(name, mirrors.State(name))
 		r.wantSettings(kmsg.ConfigResourceTypeTopic, name, "max.message.bytes=2000000")
 		if got := r.read(name, 2); got != "a=1 b=2" {
 			r.t.Errorf("%s has %q, want a=1 b=2", name, got)
 		}
 	}
-	if o := mirrors["following"].MirrorOptions; o.Groups != "readers" || !o.ACLs || !o.Quotas || o.BytesPerSecond != 1000000 {
+	if o := listed["following"].Options; o.Groups != "readers" || !o.ACLs || !o.Quotas || o.BytesPerSecond != 1000000 {
 		r.t.Errorf("following has the options %+v, want those of sites.go", o)
 	}
-	if got := mirrors["cut-over"].TopicStates[0]; !slices.Equal(got.Ends, []int64{2}) {
+	if got := listed["cut-over"].TopicStates[0]; !slices.Equal(got.Ends, []int64{2}) {
 		r.t.Errorf("cut-over is %+v, want the end 2", got)
 	}
-	if got := mirrors["failed-over"].TopicStates[0]; !slices.Equal(got.Ends, []int64{3}) || len(got.Aborted) != 1 || got.Aborted[0].FirstOffset != 2 {
+	if got := listed["failed-over"].TopicStates[0]; !slices.Equal(got.Ends, []int64{3}) || len(got.Aborted) != 1 || got.Aborted[0].FirstOffset != 2 {
 		r.t.Errorf("failed-over is %+v, want the end 3 and an aborted transaction at 2", got)
 	}
 	if offsets, err := kadm.NewClient(r.client).FetchOffsets(r.ctx, "readers"); offsets["following"][0].At != 1 {
@@ -317,7 +319,7 @@ func (r *releasedSites) checkMirrors() {
 
 // finishMirrors checks that the stored logins work, and that each topic can go on from its state.
 func (r *releasedSites) finishMirrors() {
-	r.must(r.operate.ResumeMirror(r.ctx, "paused"), r.operate.ResumeMirror(r.ctx, "switching"))
+	r.must(mirrors.Resume(r.ctx, r.operate, "paused"), mirrors.Resume(r.ctx, r.operate, "switching"))
 	source := r.source.client(r.source.adminLogin)
 	for topic, c := range map[string]*kgo.Client{"following": source, "paused": source, "switching": source, "cut-over": r.client, "failed-over": r.client} {
 		r.must(c.ProduceSync(r.ctx, &kgo.Record{Topic: topic, Key: []byte("d"), Value: []byte("4")}).FirstErr())

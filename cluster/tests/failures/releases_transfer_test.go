@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata"
 )
@@ -122,7 +123,7 @@ func (r *releasedSites) checkPolicy() {
 
 func (r *releasedSites) checkQuarantinedReplica(logs string) {
 	r.await("true", func() string {
-		h, _ := r.operate.Health(r.ctx) // await asks again
+		h, _ := health.Get(r.ctx, r.operate) // await asks again
 		return fmt.Sprint(slices.ContainsFunc(h.Notes, func(p operate.Problem) bool { return p.Kind == operate.ReplicasSetAside }))
 	})
 	segments, _ := filepath.Glob(filepath.Join(logs, "stray-0.*-aside", "*.log")) // the pattern is valid

@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
@@ -39,7 +40,7 @@ func TestADefaultTopicGrowsToThreeReplicas(t *testing.T) {
 	create("set", -1, nil)
 	wait.Until(t, "health notes the topics with one replica, and the others have three", func() bool {
 		topics, err := admin.ListTopics(ctx)
-		h, _ := operate.NewClient(client).Health(ctx)
+		h, _ := health.Get(ctx, operate.NewClient(client))
 		return err == nil && len(topics["early"].Partitions[0].ISR) == 3 && len(topics["late"].Partitions[0].Replicas) == 3 &&
 			slices.ContainsFunc(h.Notes, func(p operate.Problem) bool {
 				return p.Kind == operate.TopicsUnreplicated && slices.Equal(p.Topics, []string{"set", "single"})

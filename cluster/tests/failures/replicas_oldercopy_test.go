@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -97,7 +98,7 @@ func (c *olderCopy) fork() {
 	nodetest.ProduceNumbered(c.t, c.client, "t", 100, 5)
 	c.start(2)
 	nodetest.AwaitNoProblem(c.t, "health names the replica that keeps its records", func() string {
-		health, err := operate.NewClient(c.client).Health(nodetest.Context(c.t))
+		health, err := health.Get(nodetest.Context(c.t), operate.NewClient(c.client))
 		if text := fmt.Sprint(health.Problems, err); !strings.Contains(text, "the leader lacks acknowledged records") {
 			return text
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/disk"
@@ -86,7 +87,7 @@ func TestAFailedScrubIsRepeatedBeforeTheNextPass(t *testing.T) {
 func (s *taskSite) awaitFullDisk(kind background.Kind) {
 	s.Helper()
 	nodetest.AwaitNoProblem(s.T, "the health has the full disk and the duty", func() string {
-		h, err := s.Health(s.Context())
+		h, err := health.Get(s.Context(), s.Client)
 		p := h.Problems
 		if len(p) != 2 || p[0].Kind != operate.DiskFull || !strings.Contains(p[1].Text, kind.Work) || !strings.Contains(p[1].Why, "no space left") {
 			return fmt.Sprint(h, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/storage/base/background"
 )
@@ -74,7 +75,7 @@ func (s *taskSite) produce(topic string, at time.Time) {
 func (s *taskSite) awaitProblem(kind operate.ProblemKind, texts ...string) (found operate.Problem) {
 	s.Helper()
 	nodetest.AwaitNoProblem(s.T, fmt.Sprint("the only problem is ", kind, texts), func() string {
-		h, err := s.Health(s.Context())
+		h, err := health.Get(s.Context(), s.Client)
 		isMissing := func(text string) bool { return !strings.Contains(fmt.Sprint(h.Problems), text) }
 		if len(h.Problems) != 1 || h.Problems[0].Kind != kind || slices.ContainsFunc(texts, isMissing) {
 			return fmt.Sprint(h, err)
@@ -88,7 +89,7 @@ func (s *taskSite) awaitProblem(kind operate.ProblemKind, texts ...string) (foun
 func (s *taskSite) awaitWell() {
 	s.Helper()
 	nodetest.AwaitNoProblem(s.T, "the cluster is healthy", func() string {
-		h, err := s.Health(s.Context())
+		h, err := health.Get(s.Context(), s.Client)
 		if err != nil || !h.Healthy() || strings.Contains(fmt.Sprint(h.Notes), string(operate.NotChecked)) {
 			return fmt.Sprint(h, err)
 		}

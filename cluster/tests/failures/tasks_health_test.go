@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/problems"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/storage/base/background"
@@ -63,7 +64,7 @@ func TestABrokerThatStopsAnsweringIsANoteAndIsNotAskedAgain(t *testing.T) {
 	slices.Sort(subjects)
 	want := "not checked on broker 1: " + strings.Join(subjects, ", ") + ", log directories, share groups there was no answer in time"
 	nodetest.AwaitNoProblem(t, "the cluster is healthy, with the note: "+want, func() string {
-		h, err := client.Health(t.Context())
+		h, err := health.Get(t.Context(), client)
 		if !h.Healthy() || !strings.Contains(fmt.Sprint(h.Notes), want) {
 			return fmt.Sprint(h, err)
 		}

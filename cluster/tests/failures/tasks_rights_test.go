@@ -10,6 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/storage/base/background"
 )
@@ -33,7 +34,7 @@ func TestRightsDecideWhatTheHealthShowsOfADuty(t *testing.T) {
 			s.check(err)
 		}
 		nodetest.AwaitNoProblem(t, "the health lacks the partition, and has: "+want, func() string {
-			h, err := s.Health(t.Context())
+			h, err := health.Get(t.Context(), s.Client)
 			text := fmt.Sprint(h, err)
 			if !strings.Contains(text, want) || strings.Contains(text, "salaries") || h.Healthy() != (denied == kadm.OpDescribeConfigs) {
 				return text

@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/background"
@@ -26,7 +27,7 @@ func TestAFailingMirrorIsToldOnceUntilItIsPaused(t *testing.T) {
 	t.Parallel()
 	source := kraftgotest.Start(t, nil)
 	s := newDutySite(t, hooks.Hooks{}, nil)
-	_, err := s.CreateMirror(t.Context(), "m", operate.MirrorOptions{Servers: []string{source.Client()}}, nil, false)
+	_, err := mirrors.Create(t.Context(), s.Client, "m", mirrors.Options{Servers: []string{source.Client()}}, nil, false)
 	s.check(err)
 	s.awaitSuccess(background.Mirrors)
 	source.Stop()
@@ -34,7 +35,7 @@ func TestAFailingMirrorIsToldOnceUntilItIsPaused(t *testing.T) {
 	if p := s.awaitProblem(operate.MirrorFailing); p.Mirror != "m" {
 		t.Errorf("got %+v, want the mirror m", p)
 	}
-	s.check(s.PauseMirror(t.Context(), "m"))
+	s.check(mirrors.Pause(t.Context(), s.Client, "m"))
 	s.awaitWell()
 }
 

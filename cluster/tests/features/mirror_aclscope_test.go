@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 )
 
 func TestACLsOfATopicAreNotFollowedAfterItsCutOver(t *testing.T) {
@@ -50,7 +50,7 @@ func TestACLsOfATopicAreNotFollowedAfterItsCutOver(t *testing.T) {
 	write := allow().Topics("orders").Operations(kadm.OpWrite)
 	rights := []*kadm.ACLBuilder{allow().Topics("orders"), allow().Topics("ord").ResourcePatternType(kadm.ACLPatternPrefixed), allow().Groups("g"), allow().Topics("stock")}
 	add(append(rights, write)...)
-	target.mirror(source, operate.MirrorOptions{ACLs: true})
+	target.mirror(source, mirrors.Options{ACLs: true})
 	target.awaitText("orders:ALLOW:WRITE", here)
 	remove(write)
 	add(kadm.NewACLs().Deny("User:shop").DenyHosts("*").Operations(kadm.OpWrite).Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral))

@@ -12,7 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 )
 
 func TestAuditFindsEachKeyOnceInSeveralPasses(t *testing.T) {
@@ -24,7 +24,7 @@ func TestAuditFindsEachKeyOnceInSeveralPasses(t *testing.T) {
 		records, tombstones = append(records, fmt.Sprint("kept", i, "=1"), fmt.Sprint("gone", i, "=1")), append(tombstones, fmt.Sprint("gone", i))
 	}
 	source.write("t", records...)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	target.pause()
 	source.write("t", tombstones...)
@@ -38,7 +38,7 @@ func TestTombstoneIsMissedWhileTheSourceBecomesCompacted(t *testing.T) {
 	source, target := newSites(t)
 	source.create("t", 1, "segment.ms=50", "delete.retention.ms=50")
 	source.write("t", "gone=1")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	target.pause()
 	source.set("t", "cleanup.policy", "compact,delete")
@@ -46,7 +46,7 @@ func TestTombstoneIsMissedWhileTheSourceBecomesCompacted(t *testing.T) {
 	source.awaitRemoval("t", "gone")
 	target.resume()
 	target.awaitText("filler=1", func() string { return target.contents("t", false) })
-	target.check(target.AlterMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers(), FollowDeletes: true}, nil))
+	target.check(mirrors.Alter(target.ctx, target.Client, mirrorName, mirrors.Options{Servers: source.servers(), FollowDeletes: true}, nil))
 	target.wantRefusal("has removed tombstones")
 }
 
@@ -57,7 +57,7 @@ func TestOpenTransactionDoesNotHideAMissedTombstone(t *testing.T) {
 		source.create(topic, 1, "cleanup.policy=compact", "segment.ms=50", "delete.retention.ms=50")
 		source.write(topic, "gone=1")
 	}
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "aborted", "committed")
 	target.pause()
 	ends := map[string]func(kgo.TransactionEndTry){}
@@ -91,7 +91,7 @@ func TestAnAbortedTombstoneWhoseMarkerWasMissedStopsThePartition(t *testing.T) {
 		source.check(producer.ProduceSync(source.ctx, &kgo.Record{Topic: "t", Key: []byte(key), Value: value}).FirstErr())
 	}
 	begin("kept", nil)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	target.pause()
 	// Once the cleaner has removed the tombstone here, the key is simply missing.
@@ -112,7 +112,7 @@ func TestMissedTombstoneIsFoundWhileAReplicaOfTheSourceHasIt(t *testing.T) {
 	source.write("t", "gone")
 	source.write("t", "more=1")
 	proxy.editCopyFetches(func(a *kmsg.FetchResponseTopicPartition) { removeBatch(a, 1) })
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("0:gone=1 2:more=1", func() string { return target.contents("t", false) })
 	source.set("t", "delete.retention.ms", "3600000") // that makes an audit due
 	target.wantRefusal("1 key that is deleted there has a value here, the first at offset 0")
@@ -124,7 +124,7 @@ func TestGapAfterADeposedLeaderOfTheSourceIsAudited(t *testing.T) {
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1, "cleanup.policy=compact")
 	source.write("t", "gone=1")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	proxy.editCopyFetches(func(a *kmsg.FetchResponseTopicPartition) {
 		a.HighWatermark, a.LastStableOffset, a.RecordBatches = 1, 1, []byte{}

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -45,7 +45,7 @@ func TestDamagedBatchIsReportedAndCopiedAfterItsRepair(t *testing.T) {
 				source.write("t", record)
 			}
 			proxy.damage(c.offset, c.change)
-			target.mirror(source, operate.MirrorOptions{})
+			target.mirror(source, mirrors.Options{})
 			target.awaitText(c.reason, target.status)
 			if got := target.contents("t", false); !strings.Contains(got, c.copy) {
 				t.Errorf("the copy is %q, want %q", got, c.copy)

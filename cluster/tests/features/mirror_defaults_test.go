@@ -9,12 +9,14 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/node/hooks"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
 // topicsAtRisk returns the topics of each notice about a default in the health, as text.
 func (s *mirrorSite) topicsAtRisk() string {
-	h, err := s.Health(s.ctx)
+	h, err := health.Get(s.ctx, s.Client)
 	var topics [][]string
 	for _, note := range h.Notes {
 		if note.Kind == operate.MirrorRiskyDefault {
@@ -33,18 +35,18 @@ func TestHealthNamesARiskyDefaultWhileOnlyAnOverrideProtects(t *testing.T) {
 	}
 	source.create("declared", 1, "retention.ms=-1")
 	source.create("compacted", 1, "cleanup.policy=compact")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.cutOver("declared", "compacted")
 	target.wantRefusal("log.retention.ms=-1")
 
 	source.nodes[0].Stop()
 	target.nodes[0].Restart()
 	target.awaitText("[[kept lowered replaced]] <nil>", target.topicsAtRisk)
-	result, err := target.FailOver(target.ctx, mirrorName, operate.CutOverOptions{})
+	result, err := mirrors.FailOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{})
 	if err != nil || !strings.Contains(fmt.Sprint(result.Warnings), "log.retention.ms=-1") {
 		t.Fatalf("the failover has the result %+v and the error %v, want a warning of the default", result, err)
 	}
-	target.check(target.DeleteMirror(target.ctx, mirrorName))
+	target.check(mirrors.Delete(target.ctx, target.Client, mirrorName))
 	target.write("kept", "a=1")
 	target.set("lowered", "retention.ms", "3600000")
 	target.delete("replaced")
@@ -65,7 +67,7 @@ func TestEachDefaultThatDeletesMoreIsNamedWithASafeFix(t *testing.T) {
 	source.create("events", 1, "cleanup.policy=delete")
 	target.create("local", 1)
 	var got string
-	for _, d := range target.mirror(source, operate.MirrorOptions{}).RiskyDefaults {
+	for _, d := range target.mirror(source, mirrors.Options{}).RiskyDefaults {
 		got += fmt.Sprintln(d.Setting, d.Source, d.Topics, strings.Contains(d.Next, "would delete records of 1 other topic"))
 	}
 	const want = `log.cleanup.policy compact [state] true
@@ -86,12 +88,12 @@ func TestAnOlderClusterOnlyWarnsOfRiskyDefaults(t *testing.T) {
 		return []metadata.Record{&metadata.ConfigRecord{Resource: metadata.Resource{Type: metadata.ResourceCluster}, Name: metadata.StrictCutOverKey}}
 	}))
 	source.create("t", 1)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	if warnings := fmt.Sprint(target.cutOver().Warnings); !strings.Contains(warnings, "log.retention.ms=-1") {
 		t.Errorf("the cut-over has the warnings %s, want one of the default", warnings)
 	}
 	target.nodes[0].Restart()
 	target.awaitText("[[t]] <nil>", target.topicsAtRisk)
-	target.check(target.DeleteMirror(target.ctx, mirrorName))
+	target.check(mirrors.Delete(target.ctx, target.Client, mirrorName))
 	target.awaitText("[[t]] <nil>", target.topicsAtRisk)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -37,7 +37,7 @@ func newDivergingSites(t *testing.T) (source, target *mirrorSite) {
 	for i := 2; i <= 4; i++ {
 		source.write("t", fmt.Sprint("counter=", i))
 	}
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("3:counter=4", func() string { return target.contents("t", false) })
 	return source, target
 }
@@ -96,7 +96,7 @@ func TestLowerWatermarkAfterAnElectionIsNoDivergence(t *testing.T) {
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1)
 	endFirst, endSecond := source.transaction("x", "t", "a"), source.transaction("y", "t", "b")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	var ended atomic.Int32 // responses since the first transaction has ended
 	proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) {
@@ -134,7 +134,7 @@ func TestRetentionOfAnOpenTransactionIsNoDivergence(t *testing.T) {
 	target := newMirrorSite(t, 1, map[string]string{"log.retention.check.interval.ms": "50"})
 	source.create("t", 1)
 	end := source.transaction("x", "t", "a")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	target.pause()
 	target.set("t", "retention.ms", "1")

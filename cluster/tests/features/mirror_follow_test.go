@@ -12,7 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 )
 
 func TestCopyHasTheOffsetsOfItsSource(t *testing.T) {
@@ -35,7 +38,7 @@ func TestCopyHasTheOffsetsOfItsSource(t *testing.T) {
 	endOpen := source.transaction("c", "txn", "open")
 	source.create("taken", 1)
 	target.create("taken", 1)
-	plan := target.mirror(source, operate.MirrorOptions{})
+	plan := target.mirror(source, mirrors.Options{})
 	if len(plan.Topics) != 5 || plan.Bytes <= 0 || len(plan.NotCarried) != 2 || plan.NotCarried[0].Name != "taken" {
 		t.Errorf("the plan is %+v, want five topics with a size, and that taken and unlisted groups are not copied", plan)
 	}
@@ -82,7 +85,7 @@ func TestDryRunAndWrongDefinitionsCreateNothing(t *testing.T) {
 	source.create("orders", 2)
 	source.create("orders2", 2)
 	source.commit("g", "orders", 0)
-	plan, err := target.CreateMirror(target.ctx, "m", operate.MirrorOptions{Servers: source.servers(), Topics: "order|orders"}, nil, true)
+	plan, err := mirrors.Create(target.ctx, target.Client, "m", mirrors.Options{Servers: source.servers(), Topics: "order|orders"}, nil, true)
 	if err != nil || len(plan.Topics) != 1 || plan.Topics[0].Partitions != 2 || fmt.Sprint(plan.Groups) != "[g]" {
 		t.Errorf("the plan is %+v, %v; want the topic orders and the group g", plan, err)
 	}
@@ -91,23 +94,23 @@ func TestDryRunAndWrongDefinitionsCreateNothing(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, want string
-		options    operate.MirrorOptions
+		options    mirrors.Options
 		login      map[string]string
 	}{
-		{"a/b", "name of a mirror", operate.MirrorOptions{Servers: source.servers()}, nil},
-		{"m", "HOST:PORT", operate.MirrorOptions{Servers: []string{"kafka"}}, nil},
-		{"m", "missing closing )", operate.MirrorOptions{Servers: source.servers(), Topics: "("}, nil},
-		{"m", "is this cluster", operate.MirrorOptions{Servers: target.servers()}, nil},
-		{"m", "ssl.truststore.location", operate.MirrorOptions{Servers: source.servers()}, login("ssl.truststore.location", t.TempDir())},
-		{"m", "no secret", operate.MirrorOptions{Servers: source.servers()}, plainLogin("u", "password")},
+		{"a/b", "name of a mirror", mirrors.Options{Servers: source.servers()}, nil},
+		{"m", "HOST:PORT", mirrors.Options{Servers: []string{"kafka"}}, nil},
+		{"m", "missing closing )", mirrors.Options{Servers: source.servers(), Topics: "("}, nil},
+		{"m", "is this cluster", mirrors.Options{Servers: target.servers()}, nil},
+		{"m", "ssl.truststore.location", mirrors.Options{Servers: source.servers()}, login("ssl.truststore.location", t.TempDir())},
+		{"m", "no secret", mirrors.Options{Servers: source.servers()}, plainLogin("u", "password")},
 	} {
-		_, err := target.CreateMirror(target.ctx, c.name, c.options, c.login, false)
+		_, err := mirrors.Create(target.ctx, target.Client, c.name, c.options, c.login, false)
 		target.wantError(err, c.want)
 	}
-	_, err = target.CreateMirror(target.ctx, "m", operate.MirrorOptions{Servers: source.servers()}, plainLogin("u", "password"), true)
+	_, err = mirrors.Create(target.ctx, target.Client, "m", mirrors.Options{Servers: source.servers()}, plainLogin("u", "password"), true)
 	target.wantError(err, "at the source") // which has no logins
 	target.wantError(err, "no secret")
-	if mirrors, err := target.Mirrors(target.ctx); len(mirrors) > 0 || err != nil || len(target.describe("orders").Partitions) > 0 {
+	if mirrors, err := mirrors.List(target.ctx, target.Client); len(mirrors) > 0 || err != nil || len(target.describe("orders").Partitions) > 0 {
 		t.Errorf("the mirrors are %v, %v; want none, and no topic", mirrors, err)
 	}
 }
@@ -121,7 +124,7 @@ func TestOffsetsAreFollowedAsFarAsTheCopy(t *testing.T) {
 	source.commit("ahead", "t", 5)
 	source.commit("moved", "t", 1)
 	source.commit("other", "t", 1)
-	target.mirror(source, operate.MirrorOptions{Groups: "g|ahead|moved"})
+	target.mirror(source, mirrors.Options{Groups: "g|ahead|moved"})
 	awaitOffset := func(group, want string) {
 		t.Helper()
 		target.awaitText(want, func() string { return target.committed(group, "t") })
@@ -147,11 +150,11 @@ func TestOffsetsAreFollowedAsFarAsTheCopy(t *testing.T) {
 	target.check(member.CommitUncommittedOffsets(target.ctx))
 	member.Close()
 	target.wantRefusal("the group moved has read further here")
-	_, err := source.DeleteGroups(source.ctx, "moved")
+	_, err := groups.Delete(source.ctx, source.Client, "moved")
 	source.check(err)
 	awaitOffset("ahead", "<5 m>")
 	awaitOffset("g", "<0 m>")
-	_, err = source.DeleteGroups(source.ctx, "ahead")
+	_, err = groups.Delete(source.ctx, source.Client, "ahead")
 	source.check(err)
 	kept := target.committed("moved", "t")
 	target.cutOver()
@@ -166,7 +169,7 @@ func TestSettingsAreFollowedWithoutDeleting(t *testing.T) {
 	source.create("t", 1, "max.message.bytes=5000")
 	source.write("t", "a=1")
 	source.write("t", "b=2")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	settings := func() (text string) {
 		for _, name := range []string{"retention.ms", "max.message.bytes", "cleanup.policy"} {
 			text += target.TopicSetting(target.ctx, "t", name) + " "
@@ -185,7 +188,7 @@ func TestSettingsAreFollowedWithoutDeleting(t *testing.T) {
 	target.awaitText("retention.ms=3600000: it stays -1", target.status)
 	target.awaitText("start 0: 0:a=1 1:b=2 2:c=3", func() string { return target.contents("t", false) })
 
-	target.check(target.AlterMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers(), FollowDeletes: true}, nil))
+	target.check(mirrors.Alter(target.ctx, target.Client, mirrorName, mirrors.Options{Servers: source.servers(), FollowDeletes: true}, nil))
 	target.awaitText("3600000 6000 compact,delete ", settings)
 	target.awaitEqual(source, "t")
 }
@@ -193,7 +196,7 @@ func TestSettingsAreFollowedWithoutDeleting(t *testing.T) {
 func TestACopyStaysExcludedFromTheBackup(t *testing.T) {
 	source, target := newSites(t)
 	source.create("t", 1)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitTopic("t")
 	target.set("t", "backup.enable", "false")
 	source.set("t", "max.message.bytes", "6000")
@@ -208,42 +211,42 @@ func TestACLsAndQuotasOfThisClusterStay(t *testing.T) {
 	t.Parallel()
 	open := map[string]string{"cluster.acls": "enforced", "super.users": "User:ANONYMOUS"}
 	source, target := newMirrorSite(t, 1, open), newMirrorSite(t, 1, open)
-	acl := func(user string) operate.ACL {
-		return operate.ACL{Principal: "User:" + user, Operation: 3, Type: 2, Name: "t", Host: operate.AnyHost}
+	acl := func(user string) access.ACL {
+		return access.ACL{Principal: "User:" + user, Operation: 3, Type: 2, Name: "t", Host: access.AnyHost}
 	}
 	quota := func(s *mirrorSite, user string, rate float64) {
-		s.check(s.SetQuotas(s.ctx, operate.QuotaEntity{operate.QuotaUser: &user}, map[string]float64{"producer_byte_rate": rate}))
+		s.check(access.SetQuotas(s.ctx, s.Client, access.QuotaEntity{access.QuotaUser: &user}, map[string]float64{"producer_byte_rate": rate}))
 	}
-	source.check(source.AddACLs(source.ctx, acl("both"), acl("theirs")))
-	target.check(target.AddACLs(target.ctx, acl("both"), acl("own")))
+	source.check(access.AddACLs(source.ctx, source.Client, acl("both"), acl("theirs")))
+	target.check(access.AddACLs(target.ctx, target.Client, acl("both"), acl("own")))
 	quota(source, "both", 1)
 	quota(source, "theirs", 2)
 	quota(target, "both", 3)
-	source.check(source.SetPassword(source.ctx, "alice", "a long password", operate.Credential{Mechanism: "SCRAM-SHA-256", Iterations: 4096}))
-	target.mirror(source, operate.MirrorOptions{ACLs: true, Quotas: true})
-	access := func() (text string) {
-		acls, _ := target.ACLs(target.ctx, operate.ACLFilter{})
-		quotas, _ := target.Quotas(target.ctx)
+	source.check(access.SetPassword(source.ctx, source.Client, "alice", "a long password", access.Credential{Mechanism: "SCRAM-SHA-256", Iterations: 4096}))
+	target.mirror(source, mirrors.Options{ACLs: true, Quotas: true})
+	decision := func() (text string) {
+		acls, _ := access.ACLs(target.ctx, target.Client, access.ACLFilter{})
+		quotas, _ := access.ListQuotas(target.ctx, target.Client)
 		for _, a := range acls {
 			text += a.Principal + " "
 		}
 		for _, q := range quotas {
-			text += fmt.Sprint(*q.Entity[operate.QuotaUser], "=", q.Values["producer_byte_rate"], " ")
+			text += fmt.Sprint(*q.Entity[access.QuotaUser], "=", q.Values["producer_byte_rate"], " ")
 		}
 		return "<" + text + ">"
 	}
-	target.awaitText("<User:both User:own User:theirs both=3 theirs=2 >", access)
+	target.awaitText("<User:both User:own User:theirs both=3 theirs=2 >", decision)
 	target.awaitText("MissingUsers:[alice]", target.status)
 	target.awaitText("a value of its own", target.status)
 
-	_, err := source.RemoveACLs(source.ctx, acl("both"), acl("theirs"))
+	_, err := access.RemoveACLs(source.ctx, source.Client, acl("both"), acl("theirs"))
 	source.check(err)
 	for _, user := range []string{"both", "theirs"} {
 		_, err := source.admin.AlterClientQuotas(source.ctx, []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &user}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Remove: true}}}})
 		source.check(err)
 	}
 	target.resume()
-	target.awaitText("<User:both User:own both=3 >", access)
+	target.awaitText("<User:both User:own both=3 >", decision)
 }
 
 func (s *mirrorSite) metrics() string {
@@ -265,7 +268,7 @@ func TestUnreachableSourceIsReportedAndRetried(t *testing.T) {
 	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	source.nodes[0].Stop()
 	target.awaitText("connection refused", target.status)
 	target.awaitText("mirror old fails", target.health)
@@ -287,10 +290,10 @@ func TestRateAndPauseHoldTheCopyBack(t *testing.T) {
 	for range 20 {
 		source.write("t", "k="+strings.Repeat(rand.Text(), 4000))
 	}
-	target.mirror(source, operate.MirrorOptions{BytesPerSecond: 1000}) // a batch takes 100 s
+	target.mirror(source, mirrors.Options{BytesPerSecond: 1000}) // a batch takes 100 s
 	target.awaitText("RecordsBehind:19 BytesBehind:19", target.status)
 	target.pause()
-	target.check(target.AlterMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers()}, nil))
+	target.check(mirrors.Alter(target.ctx, target.Client, mirrorName, mirrors.Options{Servers: source.servers()}, nil))
 	source.write("t", "k=last")
 	target.awaitText("State:paused Partitions:1 RecordsBehind:", target.status)
 	if text := target.contents("t", false); strings.Contains(text, "last") {
@@ -305,7 +308,7 @@ func TestPolicyThatTheSourceDropsDeletesNothingHere(t *testing.T) {
 	source, target := newSites(t)
 	source.create("t", 1, "retention.ms=3000000")
 	source.write("t", "a=1")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	source.set("t", "cleanup.policy", "compact")
 	target.resume()
 	target.awaitText("<-1>", func() string { return "<" + target.TopicSetting(target.ctx, "t", "retention.ms") + ">" })
@@ -326,7 +329,7 @@ func TestLogsThatStartWithinABatchShareSmallResponses(t *testing.T) {
 		source.write(topic, "a="+value, "b="+value, "c="+value)
 		source.trim(topic, 1)
 	}
-	target.mirror(source, operate.MirrorOptions{BytesPerSecond: 20_000})
+	target.mirror(source, mirrors.Options{BytesPerSecond: 20_000})
 	target.awaitEqual(source, topics...)
 }
 
@@ -337,10 +340,10 @@ func TestMirroredReplicaMovesToAnotherBroker(t *testing.T) {
 	source.write("t", "a=1", "b=2")
 	source.trim("t", 1)
 	end := source.transaction("x", "t", "aborted")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	other := target.nodes[0].Broker() + target.nodes[1].Broker() - target.describe("t").Partitions[0].Leader
-	target.check(target.MoveReplicas(target.ctx, []operate.Assignment{{Topic: "t", Replicas: []int32{other}}}, operate.MoveOptions{}, nil))
+	target.check(moves.MoveReplicas(target.ctx, target.Client, []moves.Assignment{{Topic: "t", Replicas: []int32{other}}}, moves.Options{}, nil))
 	target.awaitText(fmt.Sprint([]int32{other}), func() string { return fmt.Sprint(target.describe("t").Partitions[0].Replicas) })
 	end(kgo.TryAbort)
 	source.write("t", "c=3")
@@ -352,7 +355,7 @@ func TestMirroredReplicaMovesToAnotherBroker(t *testing.T) {
 func TestLagInRecordsIsLeftOutWhileTheSourceIsNotRead(t *testing.T) {
 	source, target := newSites(t)
 	source.create("t", 1)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText(`lag_records{mirror="old",topic="t"} 0`, target.metrics)
 	target.pause()
 	wait.Until(t, "the metrics have the lag in seconds only", func() bool {

@@ -18,6 +18,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -276,10 +278,10 @@ func (s *mirrorSite) awaitEqual(source *mirrorSite, topics ...string) {
 
 const mirrorName = "old"
 
-func (s *mirrorSite) mirror(source *mirrorSite, o operate.MirrorOptions) operate.MirrorPlan {
+func (s *mirrorSite) mirror(source *mirrorSite, o mirrors.Options) mirrors.Plan {
 	s.Helper()
 	o.Servers = source.servers()
-	plan, err := s.CreateMirror(s.ctx, mirrorName, o, nil, false)
+	plan, err := mirrors.Create(s.ctx, s.Client, mirrorName, o, nil, false)
 	s.check(err)
 	s.nodes[0].AwaitMetadata()
 	return plan
@@ -287,26 +289,26 @@ func (s *mirrorSite) mirror(source *mirrorSite, o operate.MirrorOptions) operate
 
 // status returns the status of the mirror as text.
 func (s *mirrorSite) status() string {
-	m, err := s.Mirror(s.ctx, mirrorName)
+	m, err := mirrors.Get(s.ctx, s.Client, mirrorName)
 	return fmt.Sprintf("%+v %v", m, err)
 }
 
 func (s *mirrorSite) health() string {
-	h, err := s.Health(s.ctx)
+	h, err := health.Get(s.ctx, s.Client)
 	return fmt.Sprintf("%+v %v", h.Problems, err)
 }
 
-func (s *mirrorSite) pause()  { s.Helper(); s.check(s.PauseMirror(s.ctx, mirrorName)) }
-func (s *mirrorSite) resume() { s.Helper(); s.check(s.ResumeMirror(s.ctx, mirrorName)) }
+func (s *mirrorSite) pause()  { s.Helper(); s.check(mirrors.Pause(s.ctx, s.Client, mirrorName)) }
+func (s *mirrorSite) resume() { s.Helper(); s.check(mirrors.Resume(s.ctx, s.Client, mirrorName)) }
 
-func (s *mirrorSite) tryCutOver(topics ...string) operate.MirrorSwitch {
+func (s *mirrorSite) tryCutOver(topics ...string) mirrors.Switch {
 	s.Helper()
-	result, err := s.CutOver(s.ctx, mirrorName, operate.CutOverOptions{Topics: topics, Quiet: 200 * time.Millisecond})
+	result, err := mirrors.CutOver(s.ctx, s.Client, mirrorName, mirrors.CutOverOptions{Topics: topics, Quiet: 200 * time.Millisecond})
 	s.check(err)
 	return result
 }
 
-func (s *mirrorSite) cutOver(topics ...string) operate.MirrorSwitch {
+func (s *mirrorSite) cutOver(topics ...string) mirrors.Switch {
 	s.Helper()
 	result := s.tryCutOver(topics...)
 	if len(result.Refusals) > 0 {
@@ -325,7 +327,7 @@ func (s *mirrorSite) wantRefusal(text string) {
 // differences returns what verify finds, as text.
 func (s *mirrorSite) differences() (text string) {
 	s.Helper()
-	list, err := s.VerifyMirror(s.ctx, mirrorName, nil, nil)
+	list, err := mirrors.Verify(s.ctx, s.Client, mirrorName, nil, nil)
 	s.check(err)
 	for _, t := range list {
 		for _, d := range t.Differences {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 )
 
 // wantWarningAfterRestart stops the source, restarts the controller here, and fails over.
@@ -55,7 +55,7 @@ func TestFailoverNamesNoTopicThatHasCaughtUp(t *testing.T) {
 	target.delete("out")
 	target.awaitEqual(source, "out")
 	target.awaitText("<[]>", func() string {
-		result, err := target.FailOver(target.ctx, mirrorName, operate.CutOverOptions{DryRun: true})
+		result, err := mirrors.FailOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{DryRun: true})
 		target.check(err)
 		return fmt.Sprintf("<%v>", append(result.Warnings, result.Waiting...))
 	})

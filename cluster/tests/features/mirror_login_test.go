@@ -14,7 +14,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 )
 
 func plainLogin(user, password string) map[string]string {
@@ -36,25 +37,25 @@ func TestLoginIsEncryptedAndSurvivesANewSecret(t *testing.T) {
 	})
 	target := newMirrorSite(t, 1, nil, func(c *cluster.Config) { c.Secret = bytes.Repeat([]byte("a"), 32) })
 	grant := func(op auth.Operation) {
-		source.check(source.AddACLs(source.ctx, operate.ACL{Principal: "User:mirror", Operation: op, Type: auth.Topic, Name: "*", Host: operate.AnyHost}))
+		source.check(access.AddACLs(source.ctx, source.Client, access.ACL{Principal: "User:mirror", Operation: op, Type: auth.Topic, Name: "*", Host: access.AnyHost}))
 	}
 	source.create("t", 1)
 	source.write("t", "a=1")
 	grant(auth.Describe)
 	grant(auth.DescribeConfigs)
-	o := operate.MirrorOptions{Servers: []string{address}}
-	_, err := target.CreateMirror(target.ctx, mirrorName, o, plainLogin("mirror", "wrong"), false)
+	o := mirrors.Options{Servers: []string{address}}
+	_, err := mirrors.Create(target.ctx, target.Client, mirrorName, o, plainLogin("mirror", "wrong"), false)
 	target.wantError(err, "give the right login")
-	_, err = target.CreateMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers()}, plainLogin("mirror", password), false)
+	_, err = mirrors.Create(target.ctx, target.Client, mirrorName, mirrors.Options{Servers: source.servers()}, plainLogin("mirror", password), false)
 	target.wantError(err, "this port takes no login")
-	plan, err := target.CreateMirror(target.ctx, mirrorName, o, plainLogin("mirror", password), false)
+	plan, err := mirrors.Create(target.ctx, target.Client, mirrorName, o, plainLogin("mirror", password), false)
 	if err != nil || fmt.Sprint(plan.MissingRights) != "[Read on the topics t]" {
 		t.Fatalf("the plan is %+v, %v; want that Read is missing", plan, err)
 	}
 	target.awaitText("TOPIC_AUTHORIZATION_FAILED", target.status)
 	grant(auth.Read)
 	target.awaitEqual(source, "t")
-	target.wantError(target.AlterMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers()}, nil), "not sent to another address")
+	target.wantError(mirrors.Alter(target.ctx, target.Client, mirrorName, mirrors.Options{Servers: source.servers()}, nil), "not sent to another address")
 
 	node := target.nodes[0]
 	target.check(os.WriteFile(filepath.Join(node.Dir(), datadir.SecretName), bytes.Repeat([]byte("b"), 32), 0o600))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -39,10 +39,10 @@ func TestTopicIsWritableAfterARecoveryHasLostItsReversedMirror(t *testing.T) {
 	first.create("t", 1)
 	first.write("t", "a=1")
 	recoverQuorum := first.saveMetadata()
-	second.mirror(first, operate.MirrorOptions{})
+	second.mirror(first, mirrors.Options{})
 	second.cutOver()
 	second.write("t", "b=2")
-	first.mirror(second, operate.MirrorOptions{Reverse: true})
+	first.mirror(second, mirrors.Options{Reverse: true})
 	first.awaitEqual(second, "t")
 	lost := first.describe("t").Partitions[0].LeaderEpoch
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
@@ -73,7 +73,7 @@ func TestSchemasAreCarriedWithTheirIDs(t *testing.T) {
 	source.check(source.registry().SetLevel(source.ctx, "", "NONE"))
 	source.check(source.registry().SetMode(source.ctx, "z/lib", "READONLY", false))
 	source.check(source.registry().SetMode(source.ctx, "a-value", "READONLY", false))
-	if plan := target.mirror(source, operate.MirrorOptions{Registry: source.foreignRegistry(nil)}); plan.Schemas == nil || plan.Schemas.Versions != 4 {
+	if plan := target.mirror(source, mirrors.Options{Registry: source.foreignRegistry(nil)}); plan.Schemas == nil || plan.Schemas.Versions != 4 {
 		t.Errorf("the plan has the schemas %+v, want 4 versions", plan.Schemas)
 	}
 	target.awaitText(source.schemas(), target.schemas)
@@ -101,7 +101,7 @@ func TestSettingsOfSubjectsAreCopiedOrNamed(t *testing.T) {
 	source, target := newSites(t)
 	source.create("orders", 1)
 	source.register("s", "first")
-	target.mirror(source, operate.MirrorOptions{Registry: source.foreignRegistry(func(w http.ResponseWriter, r *http.Request) bool {
+	target.mirror(source, mirrors.Options{Registry: source.foreignRegistry(func(w http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Path == "/config/s" {
 			fmt.Fprint(w, `{"compatibilityLevel":"FULL","compatibilityPolicy":"LENIENT"}`)
 		}
@@ -127,7 +127,7 @@ func TestSettingsOfSubjectsAreCopiedOrNamed(t *testing.T) {
 func TestValidationIsNotCarriedWithoutSchemas(t *testing.T) {
 	source, target := newSites(t)
 	source.create("orders", 1, "confluent.value.schema.validation=true")
-	if plan := target.mirror(source, operate.MirrorOptions{}); !strings.Contains(fmt.Sprint(plan.NotCarried), "only with --registry") {
+	if plan := target.mirror(source, mirrors.Options{}); !strings.Contains(fmt.Sprint(plan.NotCarried), "only with --registry") {
 		t.Errorf("the plan leaves out %v, want the validation", plan.NotCarried)
 	}
 	target.awaitTopic("orders")
@@ -141,7 +141,7 @@ func TestSchemasThatDifferStopTheCutOver(t *testing.T) {
 	source.create("orders", 1)
 	source.register("s", "first")
 	var answer atomic.Pointer[string] // to all requests for lists of subjects and contexts
-	options := operate.MirrorOptions{Servers: source.servers(), Registry: source.foreignRegistry(func(w http.ResponseWriter, r *http.Request) bool {
+	options := mirrors.Options{Servers: source.servers(), Registry: source.foreignRegistry(func(w http.ResponseWriter, r *http.Request) bool {
 		text := answer.Load()
 		if text == nil || r.URL.Path != "/subjects" {
 			return false
@@ -151,7 +151,7 @@ func TestSchemasThatDifferStopTheCutOver(t *testing.T) {
 	})}
 	used := newMirrorSite(t, 1, nil)
 	used.register("own", "own")
-	_, err := used.CreateMirror(used.ctx, mirrorName, options, nil, false)
+	_, err := mirrors.Create(used.ctx, used.Client, mirrorName, options, nil, false)
 	used.wantError(err, "The id 1 of version 1 of subject 's' belongs to another schema here")
 
 	target.mirror(source, options)
@@ -189,7 +189,7 @@ func TestTheCutOverComparesOlderVersionsToo(t *testing.T) {
 	source.register("s", "first")
 	source.register("s", "second")
 	source.register("other", "second") // keeps the id
-	target.mirror(source, operate.MirrorOptions{Registry: source.foreignRegistry(nil)})
+	target.mirror(source, mirrors.Options{Registry: source.foreignRegistry(nil)})
 	target.awaitText(source.schemas(), target.schemas)
 	target.awaitTopic("orders")
 	target.pause()
@@ -221,12 +221,12 @@ func TestAFailoverSkipsTheIDsThatTheSourceMayHaveGiven(t *testing.T) {
 	source, target := newSites(t)
 	source.create("orders", 1)
 	source.register("s", "first")
-	target.mirror(source, operate.MirrorOptions{Registry: source.foreignRegistry(nil)})
+	target.mirror(source, mirrors.Options{Registry: source.foreignRegistry(nil)})
 	target.awaitText(source.schemas(), target.schemas)
 	target.awaitTopic("orders")
 	target.pause()
 	lost := source.register("lost", "not copied")
-	result, err := target.FailOver(target.ctx, mirrorName, operate.CutOverOptions{})
+	result, err := mirrors.FailOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{})
 	if target.check(err); !strings.Contains(fmt.Sprint(result.Warnings), "kraftgo schema import") {
 		t.Errorf("the failover warns of %q, want the schemas", result.Warnings)
 	}
@@ -243,7 +243,7 @@ func TestTheLoginForARegistryGoesToNoOther(t *testing.T) {
 	source := newMirrorSite(t, 1, nil)
 	target := newMirrorSite(t, 1, nil, func(c *cluster.Config) { c.Secret = []byte("a secret that is long enough for a cluster") })
 	source.register("s", "first")
-	options, login := operate.MirrorOptions{Servers: source.servers()}, map[string]string{}
+	options, login := mirrors.Options{Servers: source.servers()}, map[string]string{}
 	address := source.foreignRegistry(func(w http.ResponseWriter, r *http.Request) bool {
 		user, password, _ := r.BasicAuth()
 		if user+":"+password != "me:word" {
@@ -252,15 +252,15 @@ func TestTheLoginForARegistryGoesToNoOther(t *testing.T) {
 		return user+":"+password != "me:word"
 	})
 	options.Registry = address
-	_, err := target.CreateMirror(target.ctx, mirrorName, options, nil, false)
+	_, err := mirrors.Create(target.ctx, target.Client, mirrorName, options, nil, false)
 	target.wantError(err, "401 Unauthorized: check the login")
 	options.Registry, err = clientlogin.PortableRegistry(login, strings.Replace(address, "//", "//me:word@", 1), nil)
 	target.check(err)
-	_, err = target.CreateMirror(target.ctx, mirrorName, options, login, false)
+	_, err = mirrors.Create(target.ctx, target.Client, mirrorName, options, login, false)
 	target.check(err)
 	if target.awaitText(source.schemas(), target.schemas); strings.Contains(target.status(), "word") {
 		t.Errorf("the status has the password: %s", target.status())
 	}
 	options.Registry = source.foreignRegistry(func(http.ResponseWriter, *http.Request) bool { t.Error("another registry is called"); return true })
-	target.wantError(target.AlterMirror(target.ctx, mirrorName, options, nil), "not sent to another registry")
+	target.wantError(mirrors.Alter(target.ctx, target.Client, mirrorName, options, nil), "not sent to another registry")
 }

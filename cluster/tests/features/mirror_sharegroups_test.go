@@ -10,6 +10,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 )
 
 func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
@@ -18,12 +20,12 @@ func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
 	source.create("t", 1)
 	source.write("t", "a=1", "b=2", "c=3")
 	start := func(group string, offset int64) {
-		source.check(source.ResetShareOffsets(source.ctx, group, []operate.OffsetChange{{Topic: "t", New: offset}}))
+		source.check(groups.ResetShareOffsets(source.ctx, source.Client, group, []groups.OffsetChange{{Topic: "t", New: offset}}))
 	}
 	awaitStart := func(group, want string) {
 		t.Helper()
 		target.awaitText(want, func() string {
-			described, _ := target.DescribeGroup(target.ctx, operate.Group{Group: group, Type: operate.ShareGroup})
+			described, _ := groups.Describe(target.ctx, target.Client, groups.Group{Group: group, Type: groups.ShareGroup})
 			for _, p := range described.Offsets {
 				return fmt.Sprint("at ", *p.Committed)
 			}
@@ -44,7 +46,7 @@ func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
 		start(group, 1)
 	}
 	start("done", 3)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	awaitStart("tried", "at 1")
 	awaitStart("gone", "at 1")
 	start("workers", 2)
@@ -52,9 +54,9 @@ func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
 
 	read("tried")
 	target.wantRefusal("the group tried has read further here")
-	_, err := target.DeleteGroups(target.ctx, "tried")
+	_, err := groups.Delete(target.ctx, target.Client, "tried")
 	target.check(err)
-	_, err = source.DeleteGroups(source.ctx, "gone")
+	_, err = groups.Delete(source.ctx, source.Client, "gone")
 	source.check(err)
 	if got := fmt.Sprint(target.cutOver().NotCarried); !strings.Contains(got, "group workers: it gets the offsets 2 to 2 of t-0 here") || strings.Contains(got, "group done") || strings.Contains(got, "group gone") {
 		t.Errorf("the cut-over reports %s, want the offsets that the group workers gets, and nothing about the groups done and gone", got)
@@ -69,11 +71,11 @@ func TestShareGroupsGoOnAtTheirStartOffsets(t *testing.T) {
 func TestShareGroupWithoutAStartOffsetGetsItsSettings(t *testing.T) {
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1)
-	source.check(source.ResetShareOffsets(source.ctx, "g", []operate.OffsetChange{{Topic: "t"}}))
+	source.check(groups.ResetShareOffsets(source.ctx, source.Client, "g", []groups.OffsetChange{{Topic: "t"}}))
 	group := operate.Resource{Type: 32, Name: "g"}
 	source.check(source.ChangeSettings(source.ctx, group, []operate.SettingChange{{Name: "share.auto.offset.reset", Value: new("earliest")}}))
 	editResponses(proxy, func(a *kmsg.DescribeShareGroupOffsetsResponse) { a.Groups[0].Topics[0].Partitions[0].StartOffset = -1 })
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.cutOver()
 	response, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: group.Type, ResourceName: "g", ConfigNames: []string{"share.auto.offset.reset"}}}}).RequestWith(target.ctx, target.client)
 	target.check(err)

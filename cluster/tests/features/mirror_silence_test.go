@@ -14,7 +14,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/mirror"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -33,16 +34,16 @@ func TestNothingIsSkippedWhileTheSourceIsSilent(t *testing.T) {
 	source.write("t", "a=1")
 	source.write("t", "b=1")
 	proxy.withhold(1, 99)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("IsStopped:false Reason:the source sends no records from offset 1 on", target.status)
-	result, err := target.CutOver(target.ctx, mirrorName, operate.CutOverOptions{Quiet: time.Millisecond, DryRun: true})
+	result, err := mirrors.CutOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{Quiet: time.Millisecond, DryRun: true})
 	if !strings.Contains(fmt.Sprint(result.Waiting), "write one more record") {
 		t.Errorf("the cut-over returns %+v, %v; want that it waits, and names the remedy", result, err)
 	}
 	proxy.edit.Store(nil)
 	target.awaitEqual(source, "t")
 	proxy.withhold(1, 99)
-	if list, err := target.VerifyMirror(target.ctx, mirrorName, nil, nil); !strings.Contains(fmt.Sprintf("%+v", list), "IsStopped:false Reason:the source sends no records") {
+	if list, err := mirrors.Verify(target.ctx, target.Client, mirrorName, nil, nil); !strings.Contains(fmt.Sprintf("%+v", list), "IsStopped:false Reason:the source sends no records") {
 		t.Errorf("verify returns %+v, %v; want that it could not compare, and no difference", list, err)
 	}
 }
@@ -56,7 +57,7 @@ func TestCompactedSourceWithoutItsLastBatches(t *testing.T) {
 	source.write("t", "gone=1")
 	source.write("t", "gone")
 	proxy.withhold(1, 2)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("write one more record", target.status)
 	source.write("t", "more=1")
 	target.awaitText("start 0: 0:kept=1 3:more=1 stable 4 end 4", func() string { return target.contents("t", false) })
@@ -78,7 +79,7 @@ func TestKeysThatTheCopyLacksAreFound(t *testing.T) {
 	source.write("t", append(skipped, "changed=2", "replaced=1", "deleted=1")...)
 	source.write("t", "replaced=2", "deleted")
 	proxy.withhold(1, 1)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("replaced=2", func() string { return target.contents("t", false) })
 	proxy.edit.Store(nil)
 	target.pause()
@@ -94,7 +95,7 @@ func TestBatchPastTheHighWatermarkIsFetchedAgain(t *testing.T) {
 	source.write("t", "a=1")
 	source.write("t", "b=1")
 	proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) { a.HighWatermark, a.LastStableOffset = 1, 1 })
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("0:a=1 stable 1 end 1", func() string { return target.contents("t", false) })
 	proxy.edit.Store(nil)
 	target.awaitEqual(source, "t")
@@ -104,7 +105,7 @@ func TestSourceThatClearsTheTransactionalBitFits(t *testing.T) {
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1)
 	source.transaction("x", "t", "a")(kgo.TryCommit)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("0:a=a stable 2 end 2", func() string { return target.contents("t", true) })
 	proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) {
 		if h, _, err := batch.Next(a.RecordBatches); err == nil && !h.Control() {
@@ -121,12 +122,12 @@ func TestSourceThatClearsTheTransactionalBitFits(t *testing.T) {
 func TestUsersAreListedWithoutANullList(t *testing.T) {
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1)
-	source.check(source.SetPassword(source.ctx, "alice", "a long password", operate.Credential{Mechanism: "SCRAM-SHA-256", Iterations: 4096}))
+	source.check(access.SetPassword(source.ctx, source.Client, "alice", "a long password", access.Credential{Mechanism: "SCRAM-SHA-256", Iterations: 4096}))
 	proxy.edit.Store(new(func(q kmsg.Request, _ kmsg.Response) bool {
 		users, ok := q.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 		return !ok || users.Users != nil
 	}))
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	if result := target.cutOver(); !slices.Equal(result.MissingUsers, []string{"alice"}) {
 		t.Errorf("the cut-over has the result %+v, want that alice is missing", result)
 	}
@@ -141,9 +142,9 @@ func TestCutOverEndsThoughTheLastBatchesTakeLongerThanAnAttempt(t *testing.T) {
 	for p := range int32(partitions) {
 		source.check(c.ProduceSync(source.ctx, &kgo.Record{Topic: "t", Partition: p, Value: make([]byte, size)}).FirstErr())
 	}
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
-	target.check(target.AlterMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers(), BytesPerSecond: partitions * size / 6}, nil))
+	target.check(mirrors.Alter(target.ctx, target.Client, mirrorName, mirrors.Options{Servers: source.servers(), BytesPerSecond: partitions * size / 6}, nil))
 	target.cutOver()
 }
 
@@ -151,7 +152,7 @@ func TestStableOffsetThatIsNewerThanTheHighWatermarkStopsNothing(t *testing.T) {
 	source, proxy, target := newProxiedSites(t)
 	source.create("t", 1)
 	end := source.transaction("x", "t", "a")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	var once sync.Once
 	proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) {
@@ -172,7 +173,7 @@ func TestRecordsDeletedWhileTheCopyIsBehindStopThePartition(t *testing.T) {
 			source, proxy, target := newProxiedSites(t)
 			source.create("t", 1)
 			source.write("t", "a=1")
-			target.mirror(source, operate.MirrorOptions{})
+			target.mirror(source, mirrors.Options{})
 			target.awaitEqual(source, "t")
 			proxy.withhold(1, 2)
 			source.write("t", "b=1")
@@ -205,6 +206,6 @@ func TestEmptyPartitionIsAskedForAgainIfItGetsNoAnswer(t *testing.T) {
 	editResponses(proxy, func(a *kmsg.FetchResponse) {
 		once.Do(func() { a.ThrottleMillis, a.Topics = 1, nil })
 	})
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.cutOver()
 }

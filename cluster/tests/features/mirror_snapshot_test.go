@@ -11,7 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -24,7 +24,7 @@ func newPipelineSites(t *testing.T) (source *mirrorSite, proxy *sourceProxy, tar
 	source.create("out", 1)
 	source.write("in", "a=1", "b=1", "c=1", "d=1")
 	source.commit("g", "in", 1)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("<1 m>", func() string { return target.committed("g", "in") })
 	return source, proxy, target
 }
@@ -47,7 +47,7 @@ func (s *mirrorSite) awaitOffsetsRead(source *mirrorSite, newGroup string) {
 
 func (s *mirrorSite) failOver(topics ...string) (warnings string) {
 	s.Helper()
-	result, err := s.FailOver(s.ctx, mirrorName, operate.CutOverOptions{Topics: topics})
+	result, err := mirrors.FailOver(s.ctx, s.Client, mirrorName, mirrors.CutOverOptions{Topics: topics})
 	s.check(err)
 	return fmt.Sprint(result.Warnings)
 }
@@ -101,7 +101,7 @@ func TestCutOverOfOneTopicWaitsForNoOther(t *testing.T) {
 	source, _, target := newPipelineSites(t)
 	source.transaction("x", "out", "b")
 	source.commit("g", "in", 2)
-	result, err := target.CutOver(target.ctx, mirrorName, operate.CutOverOptions{Topics: []string{"in"}, Quiet: time.Millisecond, DryRun: true})
+	result, err := mirrors.CutOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{Topics: []string{"in"}, Quiet: time.Millisecond, DryRun: true})
 	if got := target.committed("g", "in"); err != nil || len(result.Refusals)+len(result.Waiting) > 0 || got != "<1 m> <nil>" {
 		t.Errorf("a dry run returns %+v, %v, and leaves the offset %s; want success, and offset 1", result, err, got)
 	}
@@ -157,7 +157,7 @@ func TestRepartitionTopicIsNotTrimmedAfterARestartWithFollowDeletes(t *testing.T
 		source.write(scratch, "a=1")
 	}
 	source.commit("app", scratch, 2)
-	target.mirror(source, operate.MirrorOptions{FollowDeletes: true})
+	target.mirror(source, mirrors.Options{FollowDeletes: true})
 	target.awaitText("<2 m>", func() string { return target.committed("app", scratch) })
 	source.transaction("x", "out", "b") // so the next offset waits
 	target.nodes[0].Stop()

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 )
 
 func TestGroupsThatTheSourceDoesNotList(t *testing.T) {
@@ -29,14 +30,14 @@ func TestGroupsThatTheSourceDoesNotList(t *testing.T) {
 		}
 		return true
 	}))
-	plan := target.mirror(source, operate.MirrorOptions{})
-	result, err := target.CutOver(target.ctx, mirrorName, operate.CutOverOptions{Quiet: time.Millisecond, DryRun: true})
+	plan := target.mirror(source, mirrors.Options{})
+	result, err := mirrors.CutOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{Quiet: time.Millisecond, DryRun: true})
 	for _, text := range []string{fmt.Sprint(plan.NotCarried), fmt.Sprint(result.NotCarried, err), target.status()} {
 		if !strings.Contains(text, "lacks Describe on some or all groups") {
 			t.Errorf("got %s, want that groups may be missing, and why", text)
 		}
 	}
-	target.check(target.AlterMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers(), Groups: `none|shop\.billing`}, nil))
+	target.check(mirrors.Alter(target.ctx, target.Client, mirrorName, mirrors.Options{Servers: source.servers(), Groups: `none|shop\.billing`}, nil))
 	if result := target.cutOver(); !slices.Equal(result.Groups, []string{"shop.billing"}) || target.committed("shop.billing", "t") != "<1 m> <nil>" {
 		t.Errorf("the cut-over has the result %+v, want that the named group has its offset", result)
 	}
@@ -52,19 +53,19 @@ func TestTopicsThatTheSourceDoesNotList(t *testing.T) {
 			}
 		}
 	})
-	plan := target.mirror(source, operate.MirrorOptions{})
-	result, err := target.CutOver(target.ctx, mirrorName, operate.CutOverOptions{Quiet: time.Millisecond, DryRun: true})
+	plan := target.mirror(source, mirrors.Options{})
+	result, err := mirrors.CutOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{Quiet: time.Millisecond, DryRun: true})
 	for _, text := range []string{fmt.Sprint(plan.NotCarried), fmt.Sprint(result.NotCarried, err), target.status()} {
 		if !strings.Contains(text, "lacks Describe on some or all topics") {
 			t.Errorf("got %s, want that topics may be missing, and why", text)
 		}
 	}
-	named := operate.MirrorOptions{Servers: source.servers(), Topics: "t|secret"}
-	if plan, err := target.CreateMirror(target.ctx, "other", named, nil, true); err != nil || fmt.Sprint(plan.MissingRights) != "[Read on the topics secret]" {
+	named := mirrors.Options{Servers: source.servers(), Topics: "t|secret"}
+	if plan, err := mirrors.Create(target.ctx, target.Client, "other", named, nil, true); err != nil || fmt.Sprint(plan.MissingRights) != "[Read on the topics secret]" {
 		t.Errorf("the plan is %+v, %v; want that a right on the named topic is missing", plan, err)
 	}
-	target.check(target.AlterMirror(target.ctx, mirrorName, named, nil))
-	if result, err := target.CutOver(target.ctx, mirrorName, operate.CutOverOptions{Quiet: time.Millisecond}); !strings.Contains(fmt.Sprint(result.Refusals), "hides topic secret") {
+	target.check(mirrors.Alter(target.ctx, target.Client, mirrorName, named, nil))
+	if result, err := mirrors.CutOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{Quiet: time.Millisecond}); !strings.Contains(fmt.Sprint(result.Refusals), "hides topic secret") {
 		t.Errorf("the cut-over has the result %+v, %v; want a refusal that names the hidden topic", result, err)
 	}
 }
@@ -79,7 +80,7 @@ func TestOtherUsersOfTheSourceAreNamed(t *testing.T) {
 		}
 	})
 	var names []string
-	for _, o := range target.mirror(source, operate.MirrorOptions{}).NotCarried {
+	for _, o := range target.mirror(source, mirrors.Options{}).NotCarried {
 		names = append(names, o.Name)
 	}
 	if want := []string{"registry", "workers"}; !slices.Equal(names, want) {
@@ -96,7 +97,7 @@ func TestSettingsOfGroupsAreCopied(t *testing.T) {
 		{Name: "share.isolation.level", Value: new("read_committed")}, {Name: "errors.deadletterqueue.topic.name", Value: new("dlq.g")}, {Name: "share.delivery.count.limit", Value: new("3")},
 	}))
 	target.check(target.ChangeSettings(target.ctx, group, []operate.SettingChange{{Name: "share.delivery.count.limit", Value: new("4")}}))
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	settings := func() (text string) {
 		response, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: group.Type, ResourceName: "g"}}}).RequestWith(target.ctx, target.client)
 		target.check(err)
@@ -112,7 +113,7 @@ func TestSettingsOfGroupsAreCopied(t *testing.T) {
 	target.awaitText("[4 read_committed]", settings)
 	target.awaitText("only with --acls", target.status)
 	source.check(source.ChangeSettings(source.ctx, group, []operate.SettingChange{{Name: "share.isolation.level"}}))
-	target.check(target.AlterMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers(), ACLs: true}, nil))
+	target.check(mirrors.Alter(target.ctx, target.Client, mirrorName, mirrors.Options{Servers: source.servers(), ACLs: true}, nil))
 	if result := target.cutOver(); settings() != "[4 dlq.g]" || !strings.Contains(fmt.Sprint(result.NotCarried), "a value of its own") {
 		t.Errorf("the group has %s after the cut-over %+v, want its own limit and the dead letter topic", settings(), result)
 	}
@@ -125,7 +126,7 @@ func TestCopiedDeadLetterSettingsGiveNoRightToRead(t *testing.T) {
 	source.check(source.ChangeSettings(source.ctx, operate.Resource{Type: 32, Name: "g"}, []operate.SettingChange{
 		{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.g")}, {Name: "errors.deadletterqueue.copy.record.enable", Value: new("true")},
 	}))
-	target.mirror(source, operate.MirrorOptions{ACLs: true})
+	target.mirror(source, mirrors.Options{ACLs: true})
 	target.awaitText("that User:kraftgo-mirror-"+mirrorName+" may read", target.status)
 	if result := target.cutOver(); !strings.Contains(fmt.Sprint(result.NotCarried), "the permission to copy records") { // by now from the stored author alone
 		t.Errorf("the cut-over names %+v, want that the letters have content only by the mirror's rights", result.NotCarried)
@@ -140,12 +141,12 @@ func TestVendorsAndExcludedNamesAreLeftOut(t *testing.T) {
 	for _, group := range []string{"g", "trial", "amazon.msk.canary.group.broker-1"} {
 		source.commit(group, "t", 0)
 	}
-	for want, o := range map[string]operate.MirrorOptions{
+	for want, o := range map[string]mirrors.Options{
 		"[_confluent-ksql-default__command_topic _schemas t] [g] 2":            {Exclude: "scr.*", ExcludeGroups: "trial"},
 		"[__amazon_msk_canary t] [amazon.msk.canary.group.broker-1 g trial] 0": {Topics: "t|__amazon.*", Groups: ".*"},
 	} {
 		o.Servers = source.servers()
-		plan, err := target.CreateMirror(target.ctx, mirrorName, o, nil, true)
+		plan, err := mirrors.Create(target.ctx, target.Client, mirrorName, o, nil, true)
 		var topics []string
 		for _, t := range plan.Topics {
 			topics = append(topics, t.Topic)
@@ -164,7 +165,7 @@ func TestLimitsThatTheSourceDoesNotReport(t *testing.T) {
 			{Name: "message.timestamp.difference.max.ms", Value: new("7200000")}, {Name: "remote.storage.enable", Value: new("true"), Source: kmsg.ConfigSourceDynamicTopicConfig},
 		}
 	})
-	plan := target.mirror(source, operate.MirrorOptions{})
+	plan := target.mirror(source, mirrors.Options{})
 	if text := fmt.Sprint(plan.NotCarried); plan.Bytes != -1 || !strings.Contains(text, "it is tiered") || !strings.Contains(text, "kept for ever") {
 		t.Errorf("the plan is %+v, want an unknown size, and notes about that and the retention", plan)
 	}
@@ -178,9 +179,9 @@ func TestCutOverWaitsForTheClients(t *testing.T) {
 	source.create("t", 1)
 	endTransaction := source.transaction("x", "t", "a")
 	end := sync.OnceFunc(func() { endTransaction(kgo.TryCommit) })
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	var waited []string
-	result, err := target.CutOver(target.ctx, mirrorName, operate.CutOverOptions{Quiet: 100 * time.Millisecond, Wait: true, OnWait: func(waiting []string) {
+	result, err := mirrors.CutOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{Quiet: 100 * time.Millisecond, Wait: true, OnWait: func(waiting []string) {
 		waited = append(waited, waiting...)
 		end()
 	}})

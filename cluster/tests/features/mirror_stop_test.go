@@ -12,7 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -38,7 +38,7 @@ func TestSourceThatLosesRecordsStopsThePartition(t *testing.T) {
 	node.Start()
 	source.write("t", "b=2")
 	source.write("t", "c=3")
-	target.mirror(source, operate.MirrorOptions{FollowDeletes: true})
+	target.mirror(source, mirrors.Options{FollowDeletes: true})
 	target.awaitEqual(source, "t")
 	before := target.contents("t", false)
 
@@ -72,7 +72,7 @@ func TestTopicThatTheSourceDeletesStays(t *testing.T) {
 	source.create("t", 1)
 	source.write("t", "a=1", "b=2")
 	source.commit("g", "t", 2)
-	target.mirror(source, operate.MirrorOptions{FollowDeletes: true})
+	target.mirror(source, mirrors.Options{FollowDeletes: true})
 	target.awaitEqual(source, "t")
 	target.awaitText("<2 m>", func() string { return target.committed("g", "t") })
 	before := target.contents("t", false)
@@ -101,7 +101,7 @@ func TestRecordsDeletedBeforeTheirCopy(t *testing.T) {
 		source.write(topic, "a=1")
 		ends = append(ends, source.transaction(topic, topic, "open"))
 	}
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t", scratch)
 	before := target.contents("t", false)
 	target.pause()
@@ -115,7 +115,7 @@ func TestRecordsDeletedBeforeTheirCopy(t *testing.T) {
 	target.resume()
 	target.wantStopped("t", before, "the source has deleted the records from offset 2 to 4")
 	target.awaitText("start 0: 0:a=1 stable 5 end 5", func() string { return target.contents(scratch, true) })
-	target.check(target.AlterMirror(target.ctx, mirrorName, operate.MirrorOptions{Servers: source.servers(), FollowDeletes: true}, nil))
+	target.check(mirrors.Alter(target.ctx, target.Client, mirrorName, mirrors.Options{Servers: source.servers(), FollowDeletes: true}, nil))
 	target.awaitEqual(source, "t", scratch)
 	target.cutOver()
 }
@@ -139,7 +139,7 @@ func TestTombstoneThatWasMissedStopsThePartition(t *testing.T) {
 		source.create(topic, 1, "cleanup.policy=compact", "segment.ms=50", "delete.retention.ms=50")
 		source.write(topic, "kept=1", "gone=1", "changed=1")
 	}
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "missed", "whole")
 	target.pause()
 	source.write("missed", "gone")
@@ -170,7 +170,7 @@ func TestMarkerThatWasMissedStopsThePartition(t *testing.T) {
 	source, target := newSites(t)
 	source.create("t", 1, "cleanup.policy=compact", "segment.ms=50", "delete.retention.ms=50")
 	end := source.transaction("x", "t", "aborted")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	target.pause()
 	end(kgo.TryAbort)
@@ -184,7 +184,7 @@ func TestMarkerThatWasMissedStopsThePartition(t *testing.T) {
 	if text := target.contents("t", true); strings.Contains(text, "aborted") {
 		t.Errorf("a consumer of committed records gets %s", text)
 	}
-	result, err := target.FailOver(target.ctx, mirrorName, operate.CutOverOptions{})
+	result, err := mirrors.FailOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{})
 	if err != nil || !strings.Contains(fmt.Sprintf("%+v", result), "FirstOffset:0") {
 		t.Errorf("the failover returns %+v, %v; want that it aborts the transaction at offset 0", result, err)
 	}
@@ -194,7 +194,7 @@ func TestEmptyPartitionDoesNotSkipDeletedRecords(t *testing.T) {
 	wait.Long(t)
 	source, target := newSites(t)
 	source.create("t", 1)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText(`lag_seconds{mirror="old",topic="t"} 0`+"\n", target.metrics)
 	before := target.contents("t", false)
 	target.pause()
@@ -209,7 +209,7 @@ func TestTombstoneRetentionThatWasLoweredDuringAPause(t *testing.T) {
 	source, target := newSites(t)
 	source.create("t", 1, "cleanup.policy=compact", "segment.ms=50")
 	source.write("t", "gone=1")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	target.pause()
 	source.set("t", "delete.retention.ms", "50")
@@ -230,7 +230,7 @@ func TestMarkerAboveTheWatermarkOfTheSourceStopsNothing(t *testing.T) {
 	source.create("compacted", 1, "cleanup.policy=compact")
 	ends := []func(kgo.TransactionEndTry){source.transaction("x", "t", "a=1"), source.transaction("y", "compacted", "a=1")}
 	proxy.editFetches(func(_ wire.TopicID, a *kmsg.FetchResponseTopicPartition) { a.LastStableOffset = a.HighWatermark })
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	for i := range 4 { // each needs another response
 		source.write("t", fmt.Sprint("b=", i))
 		source.write("compacted", fmt.Sprint("b=", i))

@@ -16,7 +16,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -26,8 +27,8 @@ func TestCutOverRefusesWhileTheSourceIsInUse(t *testing.T) {
 	source.create("t", 1)
 	source.create("quiet", 1)
 	source.write("t", "a=1")
-	target.mirror(source, operate.MirrorOptions{})
-	target.wantError(target.DeleteMirror(target.ctx, mirrorName), "still has the topics quiet, t")
+	target.mirror(source, mirrors.Options{})
+	target.wantError(mirrors.Delete(target.ctx, target.Client, mirrorName), "still has the topics quiet, t")
 	during := func(step func(i int64), check func()) {
 		ctx, cancel := context.WithCancel(source.ctx)
 		var running sync.WaitGroup
@@ -69,7 +70,7 @@ func TestCutOverRefusesWhileTheSourceIsInUse(t *testing.T) {
 	source.write("t", "late=1", "late=2")
 	target.awaitText("LateRecords:2", target.status)
 	target.awaitText("a producer has written", target.health)
-	target.check(target.DeleteMirror(target.ctx, mirrorName))
+	target.check(mirrors.Delete(target.ctx, target.Client, mirrorName))
 	if offset := target.write("quiet", "own=2"); offset != 1 || strings.Contains(target.contents("t", false), "late") {
 		t.Errorf("a record gets offset %d, and t has %s; want offset 1, and no late record", offset, target.contents("t", false))
 	}
@@ -98,7 +99,7 @@ func TestClientsOfTheSourceGoOn(t *testing.T) {
 	source.check(err)
 	epoch := source.describe("t").Partitions[0].LeaderEpoch
 	source.commit("g", "t", 3)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	if own := target.describe("t").Partitions[0].LeaderEpoch; epoch == 0 || own <= epoch || target.epochEnd("t", epoch) != 4 {
 		t.Errorf("the source's epoch %d ends at %d in a copy with epoch %d; want the end 4, and a higher epoch", epoch, target.epochEnd("t", epoch), own)
@@ -132,11 +133,11 @@ func TestFailoverAbortsOpenTransactions(t *testing.T) {
 	source.write("t", "a=1")
 	source.transaction("x", "t", "open")
 	source.write("t", "b=2")
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitEqual(source, "t")
 	source.nodes[0].Stop()
 	for _, dryRun := range []bool{true, false, false} {
-		result, err := target.FailOver(target.ctx, mirrorName, operate.CutOverOptions{DryRun: dryRun})
+		result, err := mirrors.FailOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{DryRun: dryRun})
 		target.check(err)
 		if got := result.Topics; len(got) != 1 || fmt.Sprint(got[0].Ends) != "[3]" || len(got[0].Aborted) != 1 || got[0].Aborted[0].FirstOffset != 1 {
 			t.Errorf("the failover returns %+v, want the end 3 and the transaction at offset 1", result)
@@ -159,7 +160,7 @@ func TestDirectionIsReversedWithoutCopyingAgain(t *testing.T) {
 		first.create(topic, 1)
 		first.write(topic, "a=1")
 	}
-	second.mirror(first, operate.MirrorOptions{})
+	second.mirror(first, mirrors.Options{})
 	second.cutOver()
 	first.write("changed", "late=1")
 	for round, from := 0, second; round < 2; round++ {
@@ -168,16 +169,16 @@ func TestDirectionIsReversedWithoutCopyingAgain(t *testing.T) {
 		from.commit("g", "t", int64(round+2))
 		epoch, id := from.describe("t").Partitions[0].LeaderEpoch, to.describe("t").TopicID
 		if round == 1 {
-			to.check(to.DeleteMirror(to.ctx, mirrorName))
+			to.check(mirrors.Delete(to.ctx, to.Client, mirrorName))
 		}
-		plan := to.mirror(from, operate.MirrorOptions{Reverse: true})
+		plan := to.mirror(from, mirrors.Options{Reverse: true})
 		if len(plan.Topics) != 1 || len(plan.NotCarried) != 1 || round == 0 && !strings.Contains(plan.NotCarried[0].Reason, "has changed here") {
 			t.Fatalf("round %d: the plan is %+v, want t, and changed as not copied", round, plan)
 		}
 		to.awaitEqual(from, "t")
 		_, err := to.tryWrite("t", writer{}, "x=1")
 		to.wantError(err, "mirror old")
-		if m, _ := from.Mirror(from.ctx, mirrorName); m.TopicStates[len(m.TopicStates)-1].LateRecords != 0 {
+		if m, _ := mirrors.Get(from.ctx, from.Client, mirrorName); m.TopicStates[len(m.TopicStates)-1].LateRecords != 0 {
 			t.Errorf("round %d: the records that are copied back count as late: %+v", round, m)
 		}
 		to.cutOver()
@@ -209,9 +210,9 @@ func TestFailoverListsThousandsOfTransactions(t *testing.T) {
 		}
 		source.check(c.ProduceSync(source.ctx, records...).FirstErr())
 	}
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("RecordsBehind:0 BytesBehind:0 MillisBehind:0 Problems:[]", target.status)
-	result, err := target.FailOver(target.ctx, mirrorName, operate.CutOverOptions{})
+	result, err := mirrors.FailOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{})
 	target.check(err)
 	if got := len(result.Topics[0].Aborted); got != producers*partitions {
 		t.Errorf("the failover lists %d transactions, want %d", got, producers*partitions)
@@ -222,13 +223,13 @@ func TestCutOverTakesATopicThatIsCreatedMeanwhile(t *testing.T) {
 	tier.Second(t)
 	source, target := newSites(t)
 	source.create("t", 1)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	var running sync.WaitGroup
 	running.Go(func() {
 		<-time.After(500 * time.Millisecond) // within the quiet time
 		source.create("new", 1)
 	})
-	result, err := target.CutOver(target.ctx, mirrorName, operate.CutOverOptions{Quiet: 4 * time.Second})
+	result, err := mirrors.CutOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{Quiet: 4 * time.Second})
 	if running.Wait(); err != nil || len(result.Topics) != 2 {
 		t.Errorf("the cut-over returns %+v, %v; want both topics", result, err)
 	}
@@ -241,14 +242,14 @@ func TestCutOverWaitsForTheCoordinatorsOfTheSource(t *testing.T) {
 	source.create("t", 1)
 	source.write("t", "a=1")
 	source.commit("g", "t", 1)
-	o := operate.MirrorOptions{Servers: source.servers()}
+	o := mirrors.Options{Servers: source.servers()}
 	coordinator := source.admin.FindGroupCoordinators(source.ctx, "g")["g"].NodeID
 	node := source.nodes[slices.IndexFunc(source.nodes, func(n *kraftgotest.Node) bool { return n.Broker() == coordinator })]
 	node.Stop()
-	_, err := target.CreateMirror(target.ctx, mirrorName, o, nil, false)
+	_, err := mirrors.Create(target.ctx, target.Client, mirrorName, o, nil, false)
 	target.check(err)
 	target.awaitText("no coordinator at the source", func() string {
-		return fmt.Sprint(target.CutOver(target.ctx, mirrorName, operate.CutOverOptions{Quiet: time.Millisecond, DryRun: true}))
+		return fmt.Sprint(mirrors.CutOver(target.ctx, target.Client, mirrorName, mirrors.CutOverOptions{Quiet: time.Millisecond, DryRun: true}))
 	})
 	node.Start()
 	target.cutOver()
@@ -263,10 +264,10 @@ func TestCutOverNamesOffsetsThatOnlyThisClusterHas(t *testing.T) {
 	source.create("t", 1)
 	source.write("t", "a=1")
 	source.commit("g", "t", 1)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("<1 m>", func() string { return target.committed("g", "t") })
 	target.nodes[0].Stop()
-	_, err := source.DeleteGroups(source.ctx, "g")
+	_, err := groups.Delete(source.ctx, source.Client, "g")
 	source.check(err)
 	target.nodes[0].Start()
 	target.awaitText("<1 m>", func() string { return target.committed("g", "t") })
@@ -282,7 +283,7 @@ func TestCutOverRefusesIfRetentionHereWasAheadOfAGroup(t *testing.T) {
 	source.create("t", 1, "retention.ms=1000")
 	source.write("t", "a=1", "b=2")
 	source.commit("g", "t", 1)
-	target.mirror(source, operate.MirrorOptions{})
+	target.mirror(source, mirrors.Options{})
 	target.awaitText("start 2:", func() string { return target.contents("t", false) })
 	target.wantRefusal("group g has still to read t-0 from offset 1")
 	source.commit("g", "t", 2)
@@ -296,9 +297,9 @@ func TestLateRecordsOfASourceThatIsAMirrorItself(t *testing.T) {
 	third := newMirrorSite(t, 1, nil)
 	first.create("t", 1)
 	first.write("t", "a=1")
-	second.mirror(first, operate.MirrorOptions{})
+	second.mirror(first, mirrors.Options{})
 	second.awaitEqual(first, "t")
-	third.mirror(second, operate.MirrorOptions{})
+	third.mirror(second, mirrors.Options{})
 	third.cutOver()
 	first.write("t", "late=1")
 	third.awaitText("LateRecords:1", third.status)

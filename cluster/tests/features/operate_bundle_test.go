@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/bundle"
 )
 
 // A log directory that works has no error in the bundle.
@@ -24,13 +25,13 @@ func TestBundleOfAHealthyBroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	b := operate.CollectBundle(t.Context(), operate.NewClient(c), operate.BundleOptions{})
+	b := bundle.Collect(t.Context(), operate.NewClient(c), bundle.Options{})
 	if text := fileOfBundle(t, b, "log-directories.json"); !strings.Contains(text, `"Err": ""`) {
 		t.Errorf("the log directories are %s, want one without an error", text)
 	}
 }
 
-func fileOfBundle(t *testing.T, b *operate.Bundle, name string) string {
+func fileOfBundle(t *testing.T, b *bundle.Bundle, name string) string {
 	t.Helper()
 	var zipped bytes.Buffer
 	if _, err := b.WriteTo(&zipped); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 )
 
 // The topic "wide" has a replica on every broker. So its replica on the drained broker cannot move.
@@ -53,8 +54,8 @@ func TestADrainMovesWhatItCan(t *testing.T) {
 	if replicasOf("narrow") == 0 {
 		t.Fatal("the third broker has no replica of the topic \"narrow\", want at least one")
 	}
-	err = cluster.Drain(t.Context(), nodes[2].Broker(), operate.MoveOptions{Wait: true}, nil)
-	var cordoned *operate.CordonRemainsError
+	err = moves.Drain(t.Context(), cluster, nodes[2].Broker(), moves.Options{Wait: true}, nil)
+	var cordoned *moves.CordonRemainsError
 	if !errors.As(err, &cordoned) || !strings.Contains(err.Error(), "1 replica of wide stays assigned to broker 3") {
 		t.Errorf("drain: %v, want an error that names the topic \"wide\" and the cordon", err)
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 )
 
 // setReplicas changes each partition in a response. The first member of the ISR leads.
@@ -34,7 +36,7 @@ func TestAMoveThatEndsDuringTheCheckIsNoProblem(t *testing.T) {
 		}
 		return true
 	}))
-	if h, err := s.Health(s.ctx); err != nil || !h.Healthy() || !wasMoving.Load() {
+	if h, err := health.Get(s.ctx, s.Client); err != nil || !h.Healthy() || !wasMoving.Load() {
 		t.Errorf("got the problems %+v and the error %v, with a move in the survey: %t; want only the move", h.Problems, err, wasMoving.Load())
 	}
 }

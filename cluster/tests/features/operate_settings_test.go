@@ -15,6 +15,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 )
 
 // A topic can be so new that the broker does not know it yet. Then its settings are requested again.
@@ -34,7 +36,7 @@ func TestSettingsOfANewTopic(t *testing.T) {
 		}
 		return true
 	}))
-	h, err := s.Health(s.ctx)
+	h, err := health.Get(s.ctx, s.Client)
 	if err != nil || requests.Load() < 2 || strings.Contains(fmt.Sprint(h.Notes), "min.insync.replicas of topics") {
 		t.Errorf("got the notes %+v and the error %v after %d requests, want the settings from a second one", h.Notes, err, requests.Load())
 	}
@@ -50,7 +52,7 @@ func TestALayoutHasTheLowestDiskLimit(t *testing.T) {
 	}
 	defer client.Close()
 	wait.Until(t, "a layout has the limit of the second broker", func() bool {
-		l, err := operate.NewClient(client).Layout(t.Context())
+		l, err := moves.ReadLayout(t.Context(), operate.NewClient(client))
 		return err == nil && reflect.ValueOf(l).Elem().FieldByName("limits").FieldByName("DiskPercent").Int() == 60
 	})
 }
@@ -64,7 +66,7 @@ func TestTheStatusOfMovesReadsNoSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	if _, err := operate.NewClient(client).MovesUnderWay(t.Context()); err != nil {
+	if _, err := moves.UnderWay(t.Context(), operate.NewClient(client)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 )
 
 const (
@@ -107,7 +108,7 @@ func (s *shareSite) write(values ...string) {
 
 // status returns the group's figures.
 func (s *shareSite) status() string {
-	described, err := operate.NewClient(s.client).DescribeGroup(s.ctx, operate.Group{Group: "g", Type: operate.ShareGroup})
+	described, err := groups.Describe(s.ctx, operate.NewClient(s.client), groups.Group{Group: "g", Type: groups.ShareGroup})
 	if err != nil || len(described.Offsets) == 0 || described.Offsets[0].Share == nil {
 		return fmt.Sprint(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 )
 
 func TestHealthNoticesRecordsThatAShareGroupHasDropped(t *testing.T) {
@@ -27,7 +28,7 @@ func TestHealthNoticesRecordsThatAShareGroupHasDropped(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newShareSite(t, nil)
 			notices := func() string {
-				h, err := operate.NewClient(s.client).Health(s.ctx)
+				h, err := health.Get(s.ctx, operate.NewClient(s.client))
 				return fmt.Sprint(h.Notes, err)
 			}
 			s.create("t")

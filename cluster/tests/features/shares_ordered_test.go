@@ -15,6 +15,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
@@ -66,7 +68,7 @@ func (m *member) wantAll(want string) {
 }
 
 func (s *shareSite) blocked() string {
-	described, err := operate.NewClient(s.client).DescribeGroup(s.ctx, operate.Group{Group: "g", Type: operate.ShareGroup})
+	described, err := groups.Describe(s.ctx, operate.NewClient(s.client), groups.Group{Group: "g", Type: groups.ShareGroup})
 	if r := described.Lag().Share; err == nil && r != nil && r.Blocked != nil {
 		return fmt.Sprintf("%d blocked", *r.Blocked)
 	}
@@ -206,7 +208,7 @@ func TestAStalledQueueNamesTheOffsetAndNotTheKey(t *testing.T) {
 	m.wantAll("0:first:1 1:secret:1")
 	s.await("the record at offset 1 is not finished", func() string {
 		m.wantAll("")
-		h, err := operate.NewClient(s.client).Health(s.ctx)
+		h, err := health.Get(s.ctx, operate.NewClient(s.client))
 		if text := fmt.Sprint(h.Problems, s.status()); strings.Contains(text, "secret") {
 			t.Fatalf("a report has the key: %s", text)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -24,7 +25,7 @@ func (m *member) failFirst(times int) {
 }
 
 func (s *shareSite) problems() string {
-	h, err := operate.NewClient(s.client).Health(s.ctx)
+	h, err := health.Get(s.ctx, operate.NewClient(s.client))
 	return fmt.Sprint(h.Problems, err)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
 )
 
@@ -40,7 +41,7 @@ func TestStateOfALostPartitionIsForgotten(t *testing.T) {
 	s.client = s.newClient()
 	s.admin = kadm.NewClient(s.client)
 	s.await("1 partition", func() string {
-		described, err := operate.NewClient(s.client).DescribeGroup(s.ctx, operate.Group{Group: "g", Type: operate.ShareGroup})
+		described, err := groups.Describe(s.ctx, operate.NewClient(s.client), groups.Group{Group: "g", Type: groups.ShareGroup})
 		return fmt.Sprint(len(described.Offsets), " partition ", err)
 	})
 }

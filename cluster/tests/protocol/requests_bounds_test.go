@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -150,7 +151,7 @@ func TestABoundRefusesOnlyNewEntries(t *testing.T) {
 			if got := c.ask(n, 1); got != c.want || n.metric("refusals_total", c.kind) != 1 {
 				t.Fatalf("a new entry at the bound of %d bytes: got %v, want one %v", kept, got, c.want)
 			}
-			health, err := operate.NewClient(nodetest.Client(t, n.Node)).Health(nodetest.Context(t))
+			health, err := health.Get(nodetest.Context(t), operate.NewClient(nodetest.Client(t, n.Node)))
 			if err != nil || !slices.ContainsFunc(health.Problems, func(p operate.Problem) bool {
 				return strings.HasPrefix(string(p.Kind), "memory-") && strings.Contains(p.Text, "user ANONYMOUS at 127.")
 			}) {

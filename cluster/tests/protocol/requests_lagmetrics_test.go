@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -129,7 +130,7 @@ func TestLagAgeCountsOnlyRecordsForConsumers(t *testing.T) {
 		if got := describe(time.Duration(seconds*1e9), isKnown); got != k.want {
 			t.Errorf("%s: the metric has the age %s, want %s", name, got, k.want)
 		}
-		lags, err := operate.NewClient(c).GroupLags(t.Context(), name)
+		lags, err := groups.GroupLags(t.Context(), operate.NewClient(c), name)
 		check(err)
 		if l := lags[name]; l.Records != k.lag || describe(time.Duration(l.BehindMillis)*time.Millisecond, !l.IsBehindUnknown) != k.want {
 			t.Errorf("%s: the client got %+v, want the lag %d and the age %s", name, l, k.lag, k.want)

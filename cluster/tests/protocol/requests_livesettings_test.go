@@ -19,6 +19,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -104,7 +105,7 @@ func TestBrokersThatDiffer(t *testing.T) {
 	client := nodetest.ManualClient(t, []string{first.Client()})
 	operator := operate.NewClient(client)
 	warning := func() (found operate.Problem, isHealthy bool) {
-		h, err := operator.Health(ctx)
+		h, err := health.Get(ctx, operator)
 		if i := slices.IndexFunc(h.Notes, func(p operate.Problem) bool { return p.Kind == operate.ProtectionDiffers }); i >= 0 {
 			found = h.Notes[i]
 		}

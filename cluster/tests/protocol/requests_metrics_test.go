@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
@@ -54,7 +55,7 @@ func TestMetricsOfAThrottledProducer(t *testing.T) {
 	node := kraftgotest.Start(t, nil)
 	nodetest.CreateTopic(t, node, "t", 1, nil)
 	c := nodetest.Client(t, node, kgo.ClientID("shop"), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	if err := operate.NewClient(c).SetQuotas(t.Context(), operate.QuotaEntity{"client-id": nil}, map[string]float64{"producer_byte_rate": 1000}); err != nil {
+	if err := access.SetQuotas(t.Context(), operate.NewClient(c), access.QuotaEntity{"client-id": nil}, map[string]float64{"producer_byte_rate": 1000}); err != nil {
 		t.Fatal(err)
 	}
 	wait.Until(t, "the metrics have the producer's rate and wait", func() bool {

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
 
@@ -45,7 +45,7 @@ func TestChangesAreInTheAuditLog(t *testing.T) {
 			return errors.Join(err, r[0].Err)
 		}, `msg="topic setting changed" by=User:ANONYMOUS host=127.0.0.1 topic=orders setting=retention.ms value=1000`},
 		{func() error {
-			r, err := admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha512, Iterations: operate.MinIterations, Password: "not in the log"}})
+			r, err := admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha512, Iterations: access.MinIterations, Password: "not in the log"}})
 			return errors.Join(err, r.Error())
 		}, `msg="password changed" by=User:ANONYMOUS host=127.0.0.1 user=alice mechanism=SCRAM-SHA-512`},
 		{func() error {

@@ -28,6 +28,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 )
@@ -74,8 +75,8 @@ func startDoors(t *testing.T, c endpointCase) *endpointNode {
 	}
 	first := kraftgotest.Start(t, settings)
 	admin := operate.NewClient(nodetest.Client(t, first))
-	for user, mechanism := range map[string]string{"sha256": operate.ScramSHA256, "sha512": operate.ScramSHA512} {
-		n.check(admin.SetPassword(nodetest.Context(t), user, doorPassword, operate.Credential{Mechanism: mechanism, Iterations: operate.MinIterations}))
+	for user, mechanism := range map[string]string{"sha256": access.ScramSHA256, "sha512": access.ScramSHA512} {
+		n.check(access.SetPassword(nodetest.Context(t), admin, user, doorPassword, access.Credential{Mechanism: mechanism, Iterations: access.MinIterations}))
 	}
 	n.Node = first.Join(map[string]string{"listeners": n.reserveListeners()})
 	scheme, _, _ := strings.Cut(n.Registry(), "://")

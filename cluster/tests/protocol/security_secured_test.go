@@ -26,6 +26,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/wire/message"
@@ -155,9 +156,9 @@ func TestSaltsDoNotShowWhichUsersExist(t *testing.T) {
 	node := kraftgotest.Start(t, nil, func(c *cluster.Config) {
 		c.Settings["listeners"] = "PLAINTEXT://" + port.Reserve(t) + ",SASL_PLAINTEXT://" + saslAddress
 		c.Settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"
-		c.Settings["sasl.enabled.mechanisms"] = operate.ScramSHA256
+		c.Settings["sasl.enabled.mechanisms"] = access.ScramSHA256
 	})
-	if err := operate.NewClient(nodetest.Client(t, node)).SetPassword(nodetest.Context(t), "alice", "alices word", operate.Credential{Mechanism: operate.ScramSHA256, Iterations: operate.MinIterations}); err != nil {
+	if err := access.SetPassword(nodetest.Context(t), operate.NewClient(nodetest.Client(t, node)), "alice", "alices word", access.Credential{Mechanism: access.ScramSHA256, Iterations: access.MinIterations}); err != nil {
 		t.Fatal(err)
 	}
 	// saltForm returns the form of the salt that a client gets for a user: its size, whether it is
@@ -172,7 +173,7 @@ func TestSaltsDoNotShowWhichUsersExist(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := &nodetest.RawClient{T: t, Conn: conn}
-		c.Send(1, &message.SASLHandshakeRequest{Mechanism: operate.ScramSHA256})
+		c.Send(1, &message.SASLHandshakeRequest{Mechanism: access.ScramSHA256})
 		c.Read(1, &message.SASLHandshakeResponse{})
 		c.Send(1, &message.SASLAuthenticateRequest{AuthBytes: []byte("n,,n=" + user + ",r=abc")})
 		var answer message.SASLAuthenticateResponse

@@ -25,6 +25,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -53,11 +55,11 @@ func clientWithToken(t *testing.T, n *kraftgotest.Node, token string) *kgo.Clien
 
 // grantToGroups lets the user carol and the group staff do everything with topics, and denies it to the group guests.
 func grantToGroups(t *testing.T, nodes ...*kraftgotest.Node) {
-	var acls []operate.ACL
+	var acls []access.ACL
 	for _, principal := range []string{"User:carol", "Group:staff", "Group:guests"} {
-		acls = append(acls, operate.ACL{Principal: principal, Host: operate.AnyHost, Operation: auth.OpAll, Type: auth.Topic, Name: "*", Deny: principal == "Group:guests"})
+		acls = append(acls, access.ACL{Principal: principal, Host: access.AnyHost, Operation: auth.OpAll, Type: auth.Topic, Name: "*", Deny: principal == "Group:guests"})
 	}
-	if err := operate.NewClient(clientWithToken(t, nodes[0], tokenOf(t, "admin"))).AddACLs(nodetest.Context(t), acls...); err != nil {
+	if err := access.AddACLs(nodetest.Context(t), operate.NewClient(clientWithToken(t, nodes[0], tokenOf(t, "admin"))), acls...); err != nil {
 		t.Fatal(err)
 	}
 	nodes[0].AwaitMetadata()
@@ -158,7 +160,7 @@ func TestATokenWithoutTheClaimShedsNoDeny(t *testing.T) {
 
 	admin := clientWithToken(t, first, tokenOf(t, "admin"))
 	warns := func() bool {
-		h, err := operate.NewClient(admin).Health(nodetest.Context(t))
+		h, err := health.Get(nodetest.Context(t), operate.NewClient(admin))
 		return err == nil && slices.ContainsFunc(h.Notes, func(p operate.Problem) bool { return p.Kind == operate.DenyAvoidable })
 	}
 	if warns() {
@@ -199,7 +201,7 @@ func TestHealthNamesANodeWithoutGroups(t *testing.T) {
 	first.Join(groupSettings(t, ""))
 	operator := operate.NewClient(clientWithToken(t, first, tokenOf(t, "admin")))
 	wait.Until(t, "health warns of the second node", func() bool {
-		h, err := operator.Health(nodetest.Context(t))
+		h, err := health.Get(nodetest.Context(t), operator)
 		return err == nil && slices.ContainsFunc(h.Notes, func(p operate.Problem) bool {
 			return p.Kind == operate.ProtectionDiffers && strings.HasSuffix(p.Text, config.GroupsClaim) && strings.Contains(p.Why, "no value on 2")
 		})

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 )
 
@@ -49,7 +51,7 @@ func (b checkedBackup) objects(prefix string) (names []string) {
 }
 
 func (b checkedBackup) status() backupstatus.Status {
-	s, err := operate.NewClient(b.client).BackupStatus(context.Background())
+	s, err := health.BackupStatus(context.Background(), operate.NewClient(b.client))
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -130,7 +132,7 @@ func TestAMarkIsSoundAfterTheBucketWentBack(t *testing.T) {
 		b.wait(time.Minute, "there is a point", func() bool { return b.status().Newest != nil })
 		mark := func(name string) {
 			b.produce(0, 1, 10)
-			if _, err := operate.NewClient(client).MarkPoint(context.Background(), name); err != nil {
+			if _, err := backups.MarkPoint(context.Background(), operate.NewClient(client), name); err != nil {
 				t.Errorf("mark %s: %v", name, err)
 			}
 			b.pause(5 * time.Second)

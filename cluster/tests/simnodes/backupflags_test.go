@@ -13,13 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 func (h *historyRun) awaitStatus(what string, isWanted func(backupstatus.Status) bool) {
 	h.await(what, func(ctx context.Context, client *kgo.Client) string {
-		if s, err := operate.NewClient(client).BackupStatus(ctx); err != nil || !isWanted(s) {
+		if s, err := health.BackupStatus(ctx, operate.NewClient(client)); err != nil || !isWanted(s) {
 			return fmt.Sprintf("the status is %+v (error %v)", s, err)
 		}
 		return ""
@@ -94,17 +96,17 @@ func TestOldPointsGoSoonAfterTheirMark(t *testing.T) {
 		client := h.newClient()
 		defer client.Close()
 		status := func() backupstatus.Status {
-			s, err := operate.NewClient(client).BackupStatus(context.Background())
+			s, err := health.BackupStatus(context.Background(), operate.NewClient(client))
 			h.must(err)
 			return s
 		}
-		_, err := operate.NewClient(client).MarkPoint(context.Background(), "old")
+		_, err := backups.MarkPoint(context.Background(), operate.NewClient(client), "old")
 		h.must(err)
 		h.pause(5 * historyWindow)
 		if s := status(); s.Oldest.Number != s.Marks[0].Number {
 			h.addFailure("the oldest point is %d, want the marked point %d", s.Oldest.Number, s.Marks[0].Number)
 		}
-		err = operate.NewClient(client).UnmarkPoint(context.Background(), "old")
+		err = backups.UnmarkPoint(context.Background(), operate.NewClient(client), "old")
 		h.must(err)
 		h.pause(historyWindow / 4)
 		s := status()

@@ -14,6 +14,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )
@@ -27,7 +29,7 @@ func TestSimulatedClustersShowOnlyWrittenPoints(t *testing.T) {
 			b.store.SetFault(fault, 0.2)
 			deadline := time.Now().Add(time.Hour) // of simulated time, in which many requests hang
 			for last := shown + 8; shown < last; b.pause(20 * time.Millisecond) {
-				s, err := operate.NewClient(client).BackupStatus(context.Background())
+				s, err := health.BackupStatus(context.Background(), operate.NewClient(client))
 				if time.Now().After(deadline) {
 					t.Errorf("with the fault %q, the status is %+v (%v) after an hour, want point %d", fault, s, err, last)
 					return
@@ -57,7 +59,7 @@ func TestATopicIsUndeletedAsSoonAsItIsSaved(t *testing.T) {
 			for deadline := wait.NewDeadline(t); backup.IsSaving(b.newest(), id); b.pause(time.Millisecond) {
 				deadline.Check("the deleted topic %s is still being saved", name)
 			}
-			if _, err := operate.NewClient(client).UndeleteTopic(context.Background(), name, backupstatus.TopicOptions{}); err != nil {
+			if _, err := backups.UndeleteTopic(context.Background(), operate.NewClient(client), name, backupstatus.TopicOptions{}); err != nil {
 				t.Errorf("undelete %s: %v", name, err)
 			}
 		}

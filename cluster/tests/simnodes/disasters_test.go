@@ -13,6 +13,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
@@ -155,7 +157,7 @@ func electAbsentReplica(h *historyRun) {
 		if !absent.ready() || !h.newest().Broker(wire.BrokerID(lost.number)).Fenced {
 			return "the brokers have not changed places"
 		}
-		_, _ = operate.NewClient(client).ElectLeaders(ctx, nil, true) // some partitions have no live replica
+		_, _ = moves.ElectLeaders(ctx, operate.NewClient(client), nil, true) // some partitions have no live replica
 		return ""
 	})
 	h.interrupt(absent)
@@ -188,7 +190,7 @@ func recoverQuorum(h *historyRun) {
 	h.wait(time.Minute, "the survivor serves", survivor.ready)
 	if h.random.IntN(2) == 0 { // before the partitions have leaders
 		h.await("the operator adopts the bucket", func(ctx context.Context, client *kgo.Client) string {
-			h.note("the adoption ends with %v", operate.NewClient(client).AdoptBucket(ctx))
+			h.note("the adoption ends with %v", backups.AdoptBucket(ctx, operate.NewClient(client)))
 			return ""
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 )
 
 // unwellAfter is for how long a client may be refused or kept waiting in a cluster that is well.
@@ -24,7 +25,7 @@ func (d *dataSimulation) healthProblem() (problems string) {
 	defer c.Close()
 	ctx, cancel := contextFor(time.Minute)
 	defer cancel()
-	h, err := operate.NewClient(c).Health(ctx)
+	h, err := health.Get(ctx, operate.NewClient(c))
 	if err != nil {
 		return err.Error()
 	}

@@ -16,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/bucket"
@@ -251,7 +254,7 @@ func (h *historyRun) awaitInSync() {
 		if why := h.clusterProblem(); why != "" {
 			return why
 		}
-		_, _ = operate.NewClient(client).ElectLeaders(ctx, nil, true) // the next look shows the result
+		_, _ = moves.ElectLeaders(ctx, operate.NewClient(client), nil, true) // the next look shows the result
 		return h.syncProblem()
 	})
 }
@@ -261,9 +264,9 @@ func (h *historyRun) awaitExactPoint() *bucket.Point {
 	begin := time.Now()
 	var name bucket.PointName
 	h.await("a point is exact", func(ctx context.Context, client *kgo.Client) string {
-		status, err := operate.NewClient(client).BackupStatus(ctx)
+		status, err := health.BackupStatus(ctx, operate.NewClient(client))
 		if strings.Contains(status.Problem, "bucket adopt") {
-			err = operate.NewClient(client).AdoptBucket(ctx)
+			err = backups.AdoptBucket(ctx, operate.NewClient(client))
 		}
 		names := h.points()
 		if len(names) == 0 {

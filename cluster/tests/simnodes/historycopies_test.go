@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/wire"
@@ -43,11 +44,11 @@ func (h *historyRun) copyTopic(topic string, p *bucket.Point, skipsDamage bool) 
 	defer client.Close()
 	name = fmt.Sprint(copyPrefix, len(h.model))
 	options := backupstatus.TopicOptions{As: name, Point: fmt.Sprint(p.Name.Number), SkipsDamage: skipsDamage}
-	restore, err := operate.NewClient(client).RestoreTopic(context.Background(), topic, options)
+	restore, err := backups.RestoreTopic(context.Background(), operate.NewClient(client), topic, options)
 	h.must(err)
 	id := restore.ID
 	h.await("the topic is restored", func(ctx context.Context, client *kgo.Client) string {
-		restore, err = operate.NewClient(client).TopicRestore(ctx, id)
+		restore, err = backups.TopicRestore(ctx, operate.NewClient(client), id)
 		if restore.State != backupstatus.Done {
 			return fmt.Sprintf("the restore is %+v (error %v)", restore, err)
 		}

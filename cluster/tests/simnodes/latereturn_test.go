@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -115,7 +116,7 @@ func (h *historyRun) checkSetAside(x *simNode) {
 		h.must(fmt.Errorf("a topic that the metadata has lost is kept: node %d has set aside %d replicas, want %d", x.number, count, historyPartitions))
 	}
 	h.await("health reports what is set aside", func(ctx context.Context, client *kgo.Client) string {
-		health, err := operate.NewClient(client).Health(ctx)
+		health, err := health.Get(ctx, operate.NewClient(client))
 		if !slices.ContainsFunc(health.Notes, func(p operate.Problem) bool { return p.Kind == operate.ReplicasSetAside && int(p.Broker) == x.number }) {
 			return fmt.Sprint(health, err)
 		}

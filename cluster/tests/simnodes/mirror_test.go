@@ -23,6 +23,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/workload"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/storage/disk"
@@ -98,7 +100,7 @@ func (d *dataSimulation) startMirror() *simMirror {
 		m.registry = "http://" + simRegistry
 	}
 	if m.awaitNoProblem(time.Minute, "all nodes join", m.clusterProblem) && m.retry("create the mirror", func(ctx context.Context) error {
-		_, err := m.cluster.CreateMirror(ctx, simMirrorName, operate.MirrorOptions{Servers: d.seedBrokers(), FollowDeletes: m.followsDeletes, Registry: m.registry}, nil, false)
+		_, err := mirrors.Create(ctx, m.cluster, simMirrorName, mirrors.Options{Servers: d.seedBrokers(), FollowDeletes: m.followsDeletes, Registry: m.registry}, nil, false)
 		return err
 	}) {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -186,7 +188,7 @@ func (m *simMirror) failOverEarly(ctx context.Context) {
 	case <-time.After(time.Duration(10+m.seed%20) * time.Second):
 		var warnings []string
 		_ = m.retry("fail over early", func(ctx context.Context) error {
-			result, err := m.cluster.FailOver(ctx, simMirrorName, operate.CutOverOptions{Topics: []string{"workload-events", pipeInput, pipeOutput}})
+			result, err := mirrors.FailOver(ctx, m.cluster, simMirrorName, mirrors.CutOverOptions{Topics: []string{"workload-events", pipeInput, pipeOutput}})
 			warnings = append(warnings, result.Warnings...)
 			return err
 		}) && m.retry("check the pipeline", func(ctx context.Context) error { return m.checkPipeline(ctx, warnings) })
@@ -194,7 +196,7 @@ func (m *simMirror) failOverEarly(ctx context.Context) {
 }
 
 // mayStop reports whether the source can have removed something of a topic before it was copied.
-func (m *simMirror) mayStop(topic string, problem operate.MirrorPartitionProblem) bool {
+func (m *simMirror) mayStop(topic string, problem mirrors.PartitionProblem) bool {
 	reason := problem.Reason
 	// A copy that has missed the marker of an aborted tombstone takes it for a part of the producer's next transaction.
 	if _, first, ok := strings.Cut(reason, "of the source, the first at offset "); ok && topic == workload.CompactedTopic {
@@ -207,22 +209,22 @@ func (m *simMirror) mayStop(topic string, problem operate.MirrorPartitionProblem
 
 // switchAll fails the stopped topics over, and then cuts the others over.
 func (m *simMirror) switchAll(ctx context.Context) error {
-	status, err := m.cluster.Mirror(ctx, simMirrorName)
+	status, err := mirrors.Get(ctx, m.cluster, simMirrorName)
 	if err != nil {
 		return err
 	}
 	for _, t := range status.TopicStates {
-		if t.State == operate.MirrorStopped && m.mayStop(t.Topic, t.Problems[0]) {
+		if t.State == mirrors.StateStopped && m.mayStop(t.Topic, t.Problems[0]) {
 			m.note("%s has stopped: %s", t.Topic, t.Problems[0].Reason)
 			if !m.retry("fail over", func(ctx context.Context) error {
-				_, err := m.cluster.FailOver(ctx, simMirrorName, operate.CutOverOptions{Topics: []string{t.Topic}})
+				_, err := mirrors.FailOver(ctx, m.cluster, simMirrorName, mirrors.CutOverOptions{Topics: []string{t.Topic}})
 				return err
 			}) {
 				return nil
 			}
 		}
 	}
-	result, err := m.cluster.CutOver(ctx, simMirrorName, operate.CutOverOptions{Quiet: 500 * time.Millisecond})
+	result, err := mirrors.CutOver(ctx, m.cluster, simMirrorName, mirrors.CutOverOptions{Quiet: 500 * time.Millisecond})
 	if err == nil && len(result.Refusals) > 0 {
 		err = errors.New(strings.Join(result.Refusals, "; "))
 	}
@@ -264,9 +266,12 @@ func (m *simMirror) checkEnd() {
 		m.t.Fatal(err)
 	}
 	defer source.Close()
-	var status operate.Mirror
-	m.retry("get the status", func(ctx context.Context) (err error) { status, err = m.cluster.Mirror(ctx, simMirrorName); return err })
-	states := map[operate.MirrorState]int{}
+	var status mirrors.Mirror
+	m.retry("get the status", func(ctx context.Context) (err error) {
+		status, err = mirrors.Get(ctx, m.cluster, simMirrorName)
+		return err
+	})
+	states := map[mirrors.State]int{}
 	for _, t := range status.TopicStates {
 		states[t.State]++
 		there := m.source.newest().Topic(t.Topic)
@@ -282,10 +287,10 @@ func (m *simMirror) checkEnd() {
 				return err
 			})
 		}
-		if t.State == operate.MirrorCutOver {
+		if t.State == mirrors.StateCutOver {
 			m.retry("compare the offsets", func(ctx context.Context) error { return m.compareOffsets(ctx, source, t.Topic) })
 		}
-		if t.Topic == workload.JobsTopic && t.State == operate.MirrorCutOver {
+		if t.Topic == workload.JobsTopic && t.State == mirrors.StateCutOver {
 			m.retry("compare the start offsets", func(ctx context.Context) error { return m.checkShareGroup(ctx, t) })
 		}
 		m.retry("write to "+t.Topic, func(ctx context.Context) error {
@@ -297,7 +302,7 @@ func (m *simMirror) checkEnd() {
 		})
 	}
 	m.source.newest().Topics(func(t *metadata.Topic) bool {
-		if !strings.HasPrefix(t.Name, "__") && !slices.ContainsFunc(status.TopicStates, func(s operate.MirrorTopic) bool { return s.Topic == t.Name && s.State.IsWritable() }) {
+		if !strings.HasPrefix(t.Name, "__") && !slices.ContainsFunc(status.TopicStates, func(s mirrors.Topic) bool { return s.Topic == t.Name && s.State.IsWritable() }) {
 			m.addFailure("topic %s is missing after the cut-over", t.Name)
 		}
 		return true
@@ -306,8 +311,8 @@ func (m *simMirror) checkEnd() {
 }
 
 // compare fails the run if a partition is not what its source and its state allow.
-func (m *simMirror) compare(t operate.MirrorTopic, p int, own, theirs committedRecords) {
-	name, isCutOver := fmt.Sprint(t.State, " ", t.Topic, "-", p), t.State == operate.MirrorCutOver
+func (m *simMirror) compare(t mirrors.Topic, p int, own, theirs committedRecords) {
+	name, isCutOver := fmt.Sprint(t.State, " ", t.Topic, "-", p), t.State == mirrors.StateCutOver
 	// An election at the source may add markers after the cut-over. The new coordinator acts on its log, which can have
 	// a record that the former one took for lost, and so did not list.
 	hasSourcesEnd := theirs.dataEnd <= own.end && own.end <= theirs.end
@@ -352,8 +357,8 @@ func (m *simMirror) compareOffsets(ctx context.Context, source *kgo.Client, topi
 }
 
 // checkShareGroup checks that the share group is at the ends of a topic, as it is at the source.
-func (m *simMirror) checkShareGroup(ctx context.Context, t operate.MirrorTopic) error {
-	described, err := m.cluster.DescribeGroup(ctx, operate.Group{Group: workload.ShareGroup, Type: operate.ShareGroup})
+func (m *simMirror) checkShareGroup(ctx context.Context, t mirrors.Topic) error {
+	described, err := groups.Describe(ctx, m.cluster, groups.Group{Group: workload.ShareGroup, Type: groups.ShareGroup})
 	starts := make([]int64, len(t.Ends))
 	for _, p := range described.Offsets {
 		if p.Topic == t.Topic && p.Committed != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata/condition"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -92,7 +93,7 @@ func (h *historyRun) awaitCondition(x *simNode, want condition.Set) {
 
 func (h *historyRun) awaitUndeleteRisk(isWanted func(risk string) bool) {
 	h.await("a deletion gets the right promise", func(ctx context.Context, client *kgo.Client) string {
-		if risk := operate.NewClient(client).UndeleteRisk(ctx); !isWanted(risk) {
+		if risk := health.UndeleteRisk(ctx, operate.NewClient(client)); !isWanted(risk) {
 			return fmt.Sprintf("the risk is %q", risk)
 		}
 		return ""

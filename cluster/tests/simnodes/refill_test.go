@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"
 	"github.com/kraftgo/kraftgo/metadata"
@@ -116,7 +117,7 @@ func TestATopicThatGoesBackInTimeFencesItsWriters(t *testing.T) {
 		w.begin()
 		_, err := kadm.NewClient(w.client).DeleteTopic(context.Background(), "one")
 		h.must(err)
-		_, err = operate.NewClient(w.client).RestoreTopic(context.Background(), "one", backupstatus.TopicOptions{Point: fmt.Sprint(p.Name.Number)})
+		_, err = backups.RestoreTopic(context.Background(), operate.NewClient(w.client), "one", backupstatus.TopicOptions{Point: fmt.Sprint(p.Name.Number)})
 		h.must(err)
 		h.wait(time.Minute, "the topic is back", func() bool { return h.newest().Topic("one") != nil })
 		if w.finishWith(kgo.TryCommit) == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 )
 
 func TestSentLettersOutlastTheRetentionOfOffsets(t *testing.T) {
@@ -38,9 +39,9 @@ func TestSentLettersOutlastTheRetentionOfOffsets(t *testing.T) {
 		if err = errors.Join(err, client.ProduceSync(ctx, letter).FirstErr(), admin.CommitAllOffsets(ctx, "ordinary", ordinary)); err != nil {
 			d.addFailure("could not write the letter: %v", err)
 		}
-		for _, want := range []operate.ResendResult{{Sent: 1}, {SentBefore: 1}} {
-			letters, err := cluster.FindDeadLetters(ctx, "workers", operate.DeadLetterQuery{Topic: letter.Topic})
-			got, sendErr := cluster.ResendDeadLetters(ctx, letters, operate.Resend{Target: "jobs"})
+		for _, want := range []queues.ResendResult{{Sent: 1}, {SentBefore: 1}} {
+			letters, err := queues.FindDeadLetters(ctx, cluster, "workers", queues.DeadLetterQuery{Topic: letter.Topic})
+			got, sendErr := queues.ResendDeadLetters(ctx, cluster, letters, queues.Resend{Target: "jobs"})
 			if err = errors.Join(err, sendErr); err != nil || got != want {
 				d.addFailure("a letter is sent once: got %+v and %v, want %+v", got, err, want)
 			}

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/wire"
 )
@@ -32,7 +34,7 @@ func runHistory(t *testing.T, script func(*historyRun)) {
 // awaitHealth waits until a problem or a note has a text.
 func (h *historyRun) awaitHealth(text string) {
 	h.await("the health has "+text, func(ctx context.Context, client *kgo.Client) string {
-		health, err := operate.NewClient(client).Health(ctx)
+		health, err := health.Get(ctx, operate.NewClient(client))
 		if all := fmt.Sprintf("%+v %v", health, err); !strings.Contains(all, text) {
 			return all
 		}
@@ -109,7 +111,7 @@ func TestAnEmptyLeaderReportsAParkedChain(t *testing.T) {
 		x := h.nodes[h.newest().Topic("one").Partitions[0].Leader-1]
 		x.kill()
 		h.await("the operator adopts the bucket", func(ctx context.Context, client *kgo.Client) string {
-			if err := operate.NewClient(client).AdoptBucket(ctx); err != nil {
+			if err := backups.AdoptBucket(ctx, operate.NewClient(client)); err != nil {
 				return err.Error()
 			}
 			return ""

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -125,7 +126,7 @@ func (r *transferRun) assign(brokers ...int32) {
 }
 
 func (r *transferRun) elect() error {
-	result, err := operate.NewClient(r.client).ElectLeaders(r.t.Context(), kadm.TopicsSet{bystanderTopic: {0: {}}}, false)
+	result, err := moves.ElectLeaders(r.t.Context(), operate.NewClient(r.client), kadm.TopicsSet{bystanderTopic: {0: {}}}, false)
 	return errors.Join(err, result.Err)
 }
 

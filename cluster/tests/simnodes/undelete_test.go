@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
@@ -117,7 +118,7 @@ func (u *undeleter) cycle(ctx context.Context) bool {
 	u.pause(time.Duration(u.random.IntN(2)*u.random.IntN(4000)) * time.Millisecond)
 	cluster := operate.NewClient(u.admin)
 	r, ok := u.bringBack(ctx, cluster, u.topic, func(ctx context.Context) (backupstatus.TopicRestore, error) {
-		return cluster.UndeleteTopic(ctx, u.topic, backupstatus.TopicOptions{DeletedID: id.String()})
+		return backups.UndeleteTopic(ctx, cluster, u.topic, backupstatus.TopicOptions{DeletedID: id.String()})
 	})
 	// A request that the last cycle gave up may still have waited at the controller, for the earlier topic.
 	if !ok || trueTime(r.BeganAt).Before(deletedAt) {
@@ -184,7 +185,7 @@ func (b *simBackup) deleteTopic(ctx context.Context, client *kgo.Client, name st
 // bringBack has begin restore a topic, and returns when that is done.
 func (b *simBackup) bringBack(ctx context.Context, cluster *operate.Client, name string, begin func(context.Context) (backupstatus.TopicRestore, error)) (r backupstatus.TopicRestore, isDone bool) {
 	b.repeat(ctx, func(ctx context.Context) bool {
-		_, all, err := cluster.BackupTopics(ctx, name)
+		_, all, err := backups.Topics(ctx, cluster, name)
 		t, _ := b.newestTopic(name)
 		switch i := slices.IndexFunc(all, func(r backupstatus.TopicRestore) bool { return t != nil && r.ID == t.ID.String() }); {
 		case i >= 0:
@@ -272,12 +273,12 @@ func (b *simBackup) copyFromPoints(ctx context.Context) {
 		name := fmt.Sprint("copy-", number)
 		b.pause(time.Duration(random.IntN(5000)) * time.Millisecond)
 		b.repeat(ctx, func(ctx context.Context) bool {
-			_, err := cluster.MarkPoint(ctx, name)
+			_, err := backups.MarkPoint(ctx, cluster, name)
 			return err == nil || strings.Contains(err.Error(), "exists")
 		})
 		b.pause(time.Duration(random.IntN(5000)) * time.Millisecond)
 		r, ok := b.bringBack(ctx, cluster, name, func(ctx context.Context) (backupstatus.TopicRestore, error) {
-			return cluster.RestoreTopic(ctx, stepsTopic, backupstatus.TopicOptions{As: name, Point: name})
+			return backups.RestoreTopic(ctx, cluster, stepsTopic, backupstatus.TopicOptions{As: name, Point: name})
 		})
 		steps := keyValues{}
 		if ok && b.readTopic(ctx, r, func(x *batch.Record) { steps.apply(x.Key, x.Value) }) {
@@ -289,7 +290,7 @@ func (b *simBackup) copyFromPoints(ctx context.Context) {
 			b.deleteTopic(ctx, client, name, id)
 		}
 		b.repeat(ctx, func(ctx context.Context) bool {
-			err := cluster.UnmarkPoint(ctx, name)
+			err := backups.UnmarkPoint(ctx, cluster, name)
 			return err == nil || strings.Contains(err.Error(), "there is no mark")
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 )
 
@@ -30,10 +31,10 @@ func TestTheRestoreOfATopicEndsWhenAllItsBrokersAreReplaced(t *testing.T) {
 		h.must(err)
 		h.must(client.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
 		h.pause(10 * time.Second)
-		_, err = operate.NewClient(client).MarkPoint(t.Context(), "mark")
+		_, err = backups.MarkPoint(t.Context(), operate.NewClient(client), "mark")
 		h.must(err)
 		h.store.Deny("get packs/", "get logs/")
-		_, err = operate.NewClient(client).RestoreTopic(t.Context(), "t", backupstatus.TopicOptions{As: "copy", Point: "mark"})
+		_, err = backups.RestoreTopic(t.Context(), operate.NewClient(client), "t", backupstatus.TopicOptions{As: "copy", Point: "mark"})
 		h.must(err)
 		for _, x := range h.nodes {
 			x.kill()
@@ -46,7 +47,7 @@ func TestTheRestoreOfATopicEndsWhenAllItsBrokersAreReplaced(t *testing.T) {
 		}
 		h.store.Deny()
 		h.await("the restore fails", func(ctx context.Context, client *kgo.Client) string {
-			_, all, err := operate.NewClient(client).BackupTopics(ctx, "copy")
+			_, all, err := backups.Topics(ctx, operate.NewClient(client), "copy")
 			if len(all) == 1 && strings.Contains(all[0].Problem, "have left the cluster") {
 				return h.restoreProblem()
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -75,9 +75,9 @@ func TestDeadLettersNeedTheRightsOfTheirAuthorsGroups(t *testing.T) {
 			t.Fatal(err)
 		}
 		client.Close()
-		var list []operate.DeadLetter
+		var list []queues.DeadLetter
 		wait.Until(t, "the letter is written", func() bool {
-			list = commandtest.Parse[[]operate.DeadLetter](t, q.Must("group dead-letters GROUP --format json"))
+			list = commandtest.Parse[[]queues.DeadLetter](t, q.Must("group dead-letters GROUP --format json"))
 			return len(list) == i+1
 		})
 		if list[i].IsCopied != isCopied {

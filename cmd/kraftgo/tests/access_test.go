@@ -15,7 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -47,8 +47,8 @@ func TestUserCommands(t *testing.T) {
 	}
 	for _, flags := range [][]string{nil, {"--mechanism", "scram-sha-512"}} {
 		sh.Must(t, good, append([]string{"user", "passwd", "alice"}, flags...)...)
-		users := commandtest.Parse[[]operate.User](t, sh.Must(t, "", "user", "list", "--format", "json"))
-		if len(users) != 1 || len(users[0].Credentials) != 1 || users[0].Credentials[0] != (operate.Credential{Mechanism: "SCRAM-SHA-512", Iterations: 8192}) {
+		users := commandtest.Parse[[]access.User](t, sh.Must(t, "", "user", "list", "--format", "json"))
+		if len(users) != 1 || len(users[0].Credentials) != 1 || users[0].Credentials[0] != (access.Credential{Mechanism: "SCRAM-SHA-512", Iterations: 8192}) {
 			t.Errorf("after a new password with flags %q: got %+v, want the same mechanism and iterations", flags, users)
 		}
 	}
@@ -224,7 +224,7 @@ User:alice  allow       describe   topic     literal  orders  *
 	if got := sh.Must(t, "", "acl", "list", "--user", "bob", "--format", "json"); got != "[]\n" {
 		t.Errorf("got the rules %q for bob, want none", got)
 	}
-	if rules := commandtest.Parse[[]operate.ACL](t, sh.Must(t, "", "acl", "list", "topic", "--format", "json")); len(rules) != 3 || !rules[0].Deny || !rules[0].Prefix {
+	if rules := commandtest.Parse[[]access.ACL](t, sh.Must(t, "", "acl", "list", "topic", "--format", "json")); len(rules) != 3 || !rules[0].Deny || !rules[0].Prefix {
 		t.Errorf("got %+v, want three rules, the first of which denies and is for a prefix", rules)
 	}
 
@@ -241,7 +241,7 @@ User:alice  allow       describe   topic     literal  orders  *
 	if got := sh.Must(t, "", "acl", "revoke", "alice", "produce", "topic", "orders"); got != "removed: "+strings.Replace(produce, "\n", "\nremoved: ", 1) {
 		t.Errorf("got %q, want %q", got, "removed: "+strings.Replace(produce, "\n", "\nremoved: ", 1))
 	}
-	if rules := commandtest.Parse[[]operate.ACL](t, sh.Must(t, "", "acl", "list", "--format", "json")); len(rules) != 1 {
+	if rules := commandtest.Parse[[]access.ACL](t, sh.Must(t, "", "acl", "list", "--format", "json")); len(rules) != 1 {
 		t.Errorf("after revoke, the rules are %+v; want only the one that denies", rules)
 	}
 }
@@ -287,7 +287,7 @@ requests  50%      user alice  user alice                -
 	}
 	sh.Must(t, "", "quota", "remove", "--user", "alice")
 	sh.Fails(t, 2, "nothing was removed", "quota", "remove", "--user", "alice")
-	if list := commandtest.Parse[[]operate.Quotas](t, sh.Must(t, "", "quota", "list", "--format", "json")); len(list) != 2 || list[0].Values["consumer_byte_rate"] != 1.5e6 {
+	if list := commandtest.Parse[[]access.Quotas](t, sh.Must(t, "", "quota", "list", "--format", "json")); len(list) != 2 || list[0].Values["consumer_byte_rate"] != 1.5e6 {
 		t.Errorf("got %+v, want two entries, the first with a fetch quota of 1.5 MB/s", list)
 	}
 }

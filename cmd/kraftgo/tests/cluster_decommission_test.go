@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -213,10 +214,10 @@ func TestADrainGoesOnWithoutALostBroker(t *testing.T) {
 	from := holders(t, sh, "t")[0]
 	r := sh.Start(t, "node", "drain", fmt.Sprint(from), "--watch", "--throttle", "1") // at this rate the move would take two months
 	r.WaitForStderr(t, "0 of 1 partition moved, 1 under way")
-	to := commandtest.Parse[[]operate.MoveStatus](t, sh.Must(t, "", "reassign", "status", "--format", "json"))[0].Adding[0]
+	to := commandtest.Parse[[]moves.MoveStatus](t, sh.Must(t, "", "reassign", "status", "--format", "json"))[0].Adding[0]
 	nodes[to-1].Stop()
 	sh.WaitForQuorum(t, "a third broker to get the replica", func(operate.Quorum) bool {
-		moves := commandtest.Parse[[]operate.MoveStatus](t, sh.Must(t, "", "reassign", "status", "--format", "json"))
+		moves := commandtest.Parse[[]moves.MoveStatus](t, sh.Must(t, "", "reassign", "status", "--format", "json"))
 		return len(moves) == 1 && len(moves[0].Adding) == 1 && moves[0].Adding[0] != to && moves[0].Adding[0] != from
 	})
 	sh.Must(t, "", "reassign", "unthrottle")

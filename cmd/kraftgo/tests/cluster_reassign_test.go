@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -169,7 +170,7 @@ func TestReassignAtARate(t *testing.T) {
 	if now := describeTopic(); !strings.Contains(now, fmt.Sprintf(`"0:%d"`, first)) || !strings.Contains(now, fmt.Sprintf(`"0:%d"`, second)) {
 		t.Errorf("want both replicas throttled in the settings of the topic, got\n%s", now)
 	}
-	if lines := commandtest.Parse[[]operate.MoveStatus](t, sh.Must(t, "", "reassign", "status", "--format", "json")); len(lines) != 1 || lines[0].Copied > lines[0].TotalBytes/2 {
+	if lines := commandtest.Parse[[]moves.MoveStatus](t, sh.Must(t, "", "reassign", "status", "--format", "json")); len(lines) != 1 || lines[0].Copied > lines[0].TotalBytes/2 {
 		t.Errorf("got %+v, want one move that has copied at most half of its bytes", lines)
 	}
 	if _, stderr, code := sh.Run("", "reassign", "cancel", "t"); code != 0 || !strings.Contains(stderr, "a throttle stays until 'kraftgo reassign unthrottle'") {
@@ -224,7 +225,7 @@ func TestReassignCancel(t *testing.T) {
 	}
 	partition := p[i].Partition
 	sh.Must(t, fmt.Sprintf(`{"version":1,"partitions":[{"topic":"t","partition":%d,"replicas":[2]}]}`, partition), "reassign", "apply", "-")
-	lines := commandtest.Parse[[]operate.MoveStatus](t, sh.Must(t, "", "reassign", "status", "--format", "json"))
+	lines := commandtest.Parse[[]moves.MoveStatus](t, sh.Must(t, "", "reassign", "status", "--format", "json"))
 	if len(lines) != 1 || !slices.Equal(lines[0].Adding, []int32{2}) || !slices.Equal(lines[0].Removing, []int32{1}) {
 		t.Fatalf("got %+v, want one move from broker 1 to broker 2", lines)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -30,7 +31,7 @@ func TestReplicasOfARemovedBrokerAreReplaced(t *testing.T) {
 	var plan planReport
 	sh.WaitForQuorum(t, "a plan that uses broker 5", func(operate.Quorum) bool {
 		plan = commandtest.Parse[planReport](t, sh.Must(t, "", "reassign", "plan", "--spread", "--format", "json"))
-		return slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return slices.Contains(m.To, 5) })
+		return slices.ContainsFunc(plan.Moves, func(m moves.Move) bool { return slices.Contains(m.To, 5) })
 	})
 	for _, m := range plan.Moves {
 		if slices.Contains(m.To, 3) {

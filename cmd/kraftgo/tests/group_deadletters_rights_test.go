@@ -9,7 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -36,10 +36,10 @@ func TestDeadLettersNeedTheRightsOfTheirAuthor(t *testing.T) {
 			t.Fatal(err)
 		}
 		client.Close()
-		var list []operate.DeadLetter
+		var list []queues.DeadLetter
 		letters++
 		wait.Until(t, "the letter is written", func() bool {
-			list = commandtest.Parse[[]operate.DeadLetter](t, q.Must("group dead-letters GROUP --format json"))
+			list = commandtest.Parse[[]queues.DeadLetter](t, q.Must("group dead-letters GROUP --format json"))
 			return len(list) == letters
 		})
 		if l := list[letters-1]; l.IsCopied != isCopied || strings.Contains(l.Omitted, "withheld") == isCopied {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -28,7 +28,7 @@ func TestDeadLettersAreListedAndSentAgain(t *testing.T) {
 	q.AwaitLetters(2)
 	other.Reject(3)
 	sh.Must(t, "no letter\n", "produce", q.Letters)
-	if l := other.AwaitLetters(3)[2]; l.IsCopied || l.Origin != (operate.RecordPlace{Topic: q.Topic, Offset: 2}) || l.Deliveries != 1 || !strings.Contains(string(l.Content), `"k3"`) {
+	if l := other.AwaitLetters(3)[2]; l.IsCopied || l.Origin != (queues.RecordPlace{Topic: q.Topic, Offset: 2}) || l.Deliveries != 1 || !strings.Contains(string(l.Content), `"k3"`) {
 		t.Errorf("got %+v with %s, want the third record, read from its origin", l, l.Content)
 	}
 	q.AwaitLetters(2)

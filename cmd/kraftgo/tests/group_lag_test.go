@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -35,29 +35,29 @@ func TestGroupLag(t *testing.T) {
 	}
 	sh.Must(t, "", "group", "reset", "slow", "--topic", "t", "--to", "offset:3", "--execute")
 	sh.Must(t, "", "group", "reset", "done", "--topic", "t", "--to", "end", "--execute")
-	var groups []struct {
+	var listed []struct {
 		Group             string
 		Lag, BehindMillis int64
 	}
-	if err := json.Unmarshal([]byte(sh.Must(t, "", "group", "list", "--lag", "--format", "json")), &groups); err != nil {
+	if err := json.Unmarshal([]byte(sh.Must(t, "", "group", "list", "--lag", "--format", "json")), &listed); err != nil {
 		t.Fatal(err)
 	}
-	if len(groups) != 2 || groups[0].Group != "slow" || groups[0].Lag != 28 || groups[1].Lag != 0 || groups[1].BehindMillis != 0 {
-		t.Fatalf("groups are %+v, want group slow with a lag of 28 records, and then group done with a lag of 0", groups)
+	if len(listed) != 2 || listed[0].Group != "slow" || listed[0].Lag != 28 || listed[1].Lag != 0 || listed[1].BehindMillis != 0 {
+		t.Fatalf("groups are %+v, want group slow with a lag of 28 records, and then group done with a lag of 0", listed)
 	}
 	want := time.Since(firstTimestamp) - 3*time.Minute
-	if got := time.Duration(groups[0].BehindMillis) * time.Millisecond; (got - want).Abs() > time.Minute/2 {
+	if got := time.Duration(listed[0].BehindMillis) * time.Millisecond; (got - want).Abs() > time.Minute/2 {
 		t.Errorf("group slow is %s behind, want about %s", got, want)
 	}
-	var described []operate.GroupDescription
+	var described []groups.GroupDescription
 	if err := json.Unmarshal([]byte(sh.Must(t, "", "group", "describe", "slow", "--lag", "--format", "json")), &described); err != nil {
 		t.Fatal(err)
 	}
 	for _, o := range described[0].Offsets {
 		if o.BehindMillis == nil {
-			t.Errorf("partition %d has no behindMillis, want at least %d", o.Partition, groups[0].BehindMillis)
-		} else if *o.BehindMillis < groups[0].BehindMillis {
-			t.Errorf("partition %d is %d ms behind, want at least %d", o.Partition, *o.BehindMillis, groups[0].BehindMillis)
+			t.Errorf("partition %d has no behindMillis, want at least %d", o.Partition, listed[0].BehindMillis)
+		} else if *o.BehindMillis < listed[0].BehindMillis {
+			t.Errorf("partition %d is %d ms behind, want at least %d", o.Partition, *o.BehindMillis, listed[0].BehindMillis)
 		}
 	}
 	for _, what := range []string{"list", "describe slow"} {

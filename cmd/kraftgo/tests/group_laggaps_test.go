@@ -17,7 +17,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/report/admincall"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/tcpproxy"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
@@ -121,7 +121,7 @@ func (b *editedBroker) commit(group, topic string, offsets ...int64) {
 
 type listedLag struct {
 	Group string
-	operate.GroupLag
+	groups.GroupLag
 }
 
 func hoursBehind(l listedLag) int64 { return l.BehindMillis / time.Hour.Milliseconds() }

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -102,7 +102,7 @@ func TestGroupsAreListedWithFewRequests(t *testing.T) {
 	sh.Must(t, "", "topic", "create", "t")
 	makeGroups(t, node, 100, 60)
 	before := countRequests(t, node, "DescribeGroups")
-	rows := commandtest.Parse[[]operate.Group](t, sh.Must(t, "", "group", "list", "--format", "json"))
+	rows := commandtest.Parse[[]groups.Group](t, sh.Must(t, "", "group", "list", "--format", "json"))
 	if n := countRequests(t, node, "DescribeGroups") - before; n > 2 {
 		t.Errorf("%d requests to describe 160 groups, want 2 at most", n)
 	}

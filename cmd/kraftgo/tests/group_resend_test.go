@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -130,7 +130,7 @@ func TestNoLetterIsSentWithoutItsRecord(t *testing.T) {
 	for _, end := range []int64{3, 100} {
 		var stale kadm.Offsets
 		stale.Add(kadm.Offset{Topic: q.Letters, At: end, LeaderEpoch: -1, Metadata: "1000"})
-		if err := client.CommitAllOffsets(t.Context(), operate.SentLettersGroup(q.Group), stale); err != nil {
+		if err := client.CommitAllOffsets(t.Context(), queues.SentLettersGroup(q.Group), stale); err != nil {
 			t.Fatal(err)
 		}
 		q.Want("group resend GROUP --to-topic TOPIC --from offset:2 --yes", 0, "sent 1 record ")

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 )
@@ -33,7 +33,7 @@ func TestShareGroupsAreListedDescribedResetAndDeleted(t *testing.T) {
 	g := q.Describe()
 	p := g.Offsets[0]
 	const year = 365 * 24 * 3600 * 1000
-	if g.Type != operate.ShareGroup || len(g.Members) != 1 || *p.Committed != 0 || *p.End != 6 || p.BehindMillis == nil || *p.BehindMillis < 20*year {
+	if g.Type != groups.ShareGroup || len(g.Members) != 1 || *p.Committed != 0 || *p.End != 6 || p.BehindMillis == nil || *p.BehindMillis < 20*year {
 		t.Errorf("got %s, want a share group with one member, at the old record of offset 0", q.Must("group describe GROUP --format json"))
 	}
 	q.Want("group list", 0, "GROUP share Stable 1")

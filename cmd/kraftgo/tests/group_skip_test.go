@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 )
@@ -62,7 +63,7 @@ func TestTheSuggestedSkipSkipsOnlyItsRecord(t *testing.T) {
 	q.Want("group skip GROUP --offset 6", 2, "its offsets are 0 to 5")
 	q.Must("topic trim TOPIC --until offset:5 --yes")
 	report := commandtest.Parse[struct {
-		operate.Skip
+		groups.Skip
 		Record   struct{ Value string }
 		DryRun   bool
 		Warnings []string

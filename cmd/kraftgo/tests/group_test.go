@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -22,7 +22,7 @@ func TestGroupCommands(t *testing.T) {
 	for _, want := range []string{"1\n", "2\n", "3\n"} {
 		r.Expect(t, want)
 	}
-	live := commandtest.Parse[[]operate.GroupDescription](t, sh.Must(t, "", "group", "describe", "billing", "--format", "json"))[0]
+	live := commandtest.Parse[[]groups.GroupDescription](t, sh.Must(t, "", "group", "describe", "billing", "--format", "json"))[0]
 	if len(live.Members) != 1 || !reflect.DeepEqual(live.Members[0].Assignment, map[string][]int32{"t": {0, 1}}) || live.Members[0].Host != "/127.0.0.1" {
 		t.Errorf("got %+v, want one member on 127.0.0.1 with partitions 0 and 1 of t", live)
 	}

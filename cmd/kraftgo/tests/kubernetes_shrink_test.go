@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/port"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/kubernetes"
 )
 
@@ -52,7 +53,7 @@ func TestAShrinkTakesOutALatePod(t *testing.T) {
 	}
 	defer client.Close()
 	c, isStarted := operate.NewClient(client), false
-	err = kubernetes.Set{Name: "events", Pods: 3}.Shrink(t.Context(), c, operate.MoveOptions{}, func(operate.Event) {
+	err = kubernetes.Set{Name: "events", Pods: 3}.Shrink(t.Context(), c, moves.Options{}, func(moves.Event) {
 		if !isStarted {
 			isStarted = true
 			startPod(t, 4, first.Gossip)

@@ -16,7 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 )
@@ -143,7 +143,7 @@ func TestAlterChangesOnlyWhatItsFlagsName(t *testing.T) {
 	source := startSource(t, sh)
 	sh.StartBroker(t, nil)
 	sh.Must(t, "", "mirror", "create", "old", "--from", source.Client(), "--topics", "ord.*", "--groups", "b.*", "--quotas", "--follow-deletes", "--rate", "5MB")
-	want := operate.MirrorOptions{Servers: []string{source.Client()}, Topics: "ord.*", Groups: "b.*", Quotas: true, FollowDeletes: true, BytesPerSecond: 5e6}
+	want := mirrors.Options{Servers: []string{source.Client()}, Topics: "ord.*", Groups: "b.*", Quotas: true, FollowDeletes: true, BytesPerSecond: 5e6}
 	for _, c := range []struct {
 		flags  string
 		change func()
@@ -154,7 +154,7 @@ func TestAlterChangesOnlyWhatItsFlagsName(t *testing.T) {
 	} {
 		sh.Must(t, "", append([]string{"mirror", "alter", "old"}, strings.Fields(c.flags)...)...)
 		c.change()
-		if got := commandtest.Parse[[]operate.Mirror](t, sh.Must(t, "", "mirror", "list", "--format", "json"))[0].MirrorOptions; !reflect.DeepEqual(got, want) {
+		if got := commandtest.Parse[[]mirrors.Mirror](t, sh.Must(t, "", "mirror", "list", "--format", "json"))[0].Options; !reflect.DeepEqual(got, want) {
 			t.Errorf("after %s: got %+v, want %+v", c.flags, got, want)
 		}
 	}
@@ -182,7 +182,7 @@ func TestAFailoverShowsItsLossesAndNeedsYes(t *testing.T) {
 	if commandtest.WantTexts(t, stdout+stderr, "would be aborted", "--yes"); code != 1 {
 		t.Errorf("a failover in a script without --yes: exit %d, want 1", code)
 	}
-	if m := commandtest.Parse[[]operate.Mirror](t, sh.Must(t, "", "mirror", "list", "--format", "json"))[0]; m.TopicStates[0].State.IsWritable() {
+	if m := commandtest.Parse[[]mirrors.Mirror](t, sh.Must(t, "", "mirror", "list", "--format", "json"))[0]; m.TopicStates[0].State.IsWritable() {
 		t.Fatalf("got %+v without --yes, want the topic still mirrored", m)
 	}
 	r := commandtest.Parse[switchResult](t, sh.Must(t, "", "mirror", "failover", "old", "--yes", "--format", "json"))
@@ -259,7 +259,7 @@ func TestWatchingAMirrorPrintsItsChanges(t *testing.T) {
 		t.Errorf("exit %d, want 0: %s", code, &stderr)
 	}
 	for line := range strings.Lines(stdout.String()) {
-		commandtest.Parse[operate.Mirror](t, line)
+		commandtest.Parse[mirrors.Mirror](t, line)
 	}
 }
 

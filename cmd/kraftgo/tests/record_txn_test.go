@@ -12,7 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/transactions"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 )
@@ -75,7 +75,7 @@ func TestProduceInATransaction(t *testing.T) {
 func waitForOpenTransaction(t *testing.T, sh *commandtest.Shell, id string) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
-		list := commandtest.Parse[[]operate.Transaction](t, sh.Must(t, "", "txn", "list", "--state", "ongoing", "--match", id, "--format", "json"))
+		list := commandtest.Parse[[]transactions.Transaction](t, sh.Must(t, "", "txn", "list", "--state", "ongoing", "--match", id, "--format", "json"))
 		if len(list) == 1 && list[0].OpenMillis != nil {
 			return
 		}

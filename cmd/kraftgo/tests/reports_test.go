@@ -3,6 +3,10 @@ package tests
 import (
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 )
 
 // These types have the fields of the commands' JSON that tests read, as a script would declare them.
@@ -41,23 +45,23 @@ type removeResult struct {
 }
 
 type planReport struct {
-	Moves    []operate.Move
+	Moves    []moves.Move
 	Problems []string
 }
 
 type resendReport struct {
-	operate.ResendResult
+	queues.ResendResult
 	DryRun            bool
-	UnsendableLetters []operate.DeadLetter
+	UnsendableLetters []queues.DeadLetter
 }
 
 type groupWithLag struct {
-	operate.Group
-	*operate.GroupLag
+	groups.Group
+	*groups.GroupLag
 }
 
 type switchResult struct {
-	operate.MirrorSwitch
+	mirrors.Switch
 	DryRun           bool
 	BootstrapServers string
 }

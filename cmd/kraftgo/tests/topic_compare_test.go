@@ -21,6 +21,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/compare"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -80,7 +82,7 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 		}
 	}
 	out, _, _ = sh.Run("", "topic", "compare", "events", "--format", "json")
-	if got := commandtest.Parse[[]operate.ReplicaComparison](t, out)[0]; got.ByKey || got.Differences != 2 || !reflect.DeepEqual(got.Groups, [][]int32{{1, 2}, {3}}) {
+	if got := commandtest.Parse[[]compare.ReplicaComparison](t, out)[0]; got.ByKey || got.Differences != 2 || !reflect.DeepEqual(got.Groups, [][]int32{{1, 2}, {3}}) {
 		t.Errorf("got %+v, want 2 records that differ on broker 3", got)
 	}
 
@@ -111,8 +113,8 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 	defer client.Close()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	_, err = operate.NewClient(client).CopyAgain(ctx, operate.ReplicaCopy{Topic: "events", Broker: 2, Source: 3}, func(e operate.Event) {
-		if _, ok := e.(operate.ReplicaDropped); ok {
+	_, err = moves.CopyAgain(ctx, operate.NewClient(client), moves.ReplicaCopy{Topic: "events", Broker: 2, Source: 3}, func(e moves.Event) {
+		if _, ok := e.(moves.ReplicaDropped); ok {
 			interrupt()
 		}
 	})
@@ -124,7 +126,7 @@ func TestAReplicaThatDiffersIsNamedAndCopiedAgain(t *testing.T) {
 	sh.Must(t, plan, strings.Fields(line)...)
 	wait.Until(t, "three replicas agree", func() bool {
 		out, _, _ := sh.Run("", "topic", "compare", "events", "--format", "json")
-		return reflect.DeepEqual(commandtest.Parse[[]operate.ReplicaComparison](t, out)[0].Groups, [][]int32{{1, 2, 3}})
+		return reflect.DeepEqual(commandtest.Parse[[]compare.ReplicaComparison](t, out)[0].Groups, [][]int32{{1, 2, 3}})
 	})
 }
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/trim"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 )
 
@@ -34,7 +34,7 @@ func TestATrimSaysThatItIsDoneBesideItsData(t *testing.T) {
 	sh.Ends(t, 0, "a\nb\nc\n", "produce t")
 	out, stderr, _ := sh.Run("", "topic", "trim", "t", "--until", "offset:2", "--yes", "--format", "json")
 	const want = "trimmed topic t by 2 offsets\n"
-	if steps := commandtest.Parse[[]operate.TrimStep](t, out); len(steps) != 1 || stderr != want {
+	if steps := commandtest.Parse[[]trim.Step](t, out); len(steps) != 1 || stderr != want {
 		t.Errorf("got %q and %q, want one step, and %q on standard error", out, stderr, want)
 	}
 }

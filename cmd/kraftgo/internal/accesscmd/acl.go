@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -73,7 +73,7 @@ func ACLCommand() *cli.Command {
 }
 
 // readACLs returns the ACLs that the command line of grant or revoke stands for.
-func readACLs(c *cli.Context) ([]operate.ACL, error) {
+func readACLs(c *cli.Context) ([]access.ACL, error) {
 	words, err := aclArguments(c)
 	if err != nil {
 		return nil, err
@@ -107,13 +107,13 @@ func aclGrant(c *cli.Context) error {
 		return err
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
-		if err := s.Cluster.AddACLs(s.Ctx, list...); err != nil {
+		if err := access.AddACLs(s.Ctx, s.Cluster, list...); err != nil {
 			return err
 		}
 		for _, a := range list {
 			fmt.Fprintln(c.App.Writer, a)
 		}
-		output.PrintWarnings(c, syntax.ACLWarnings(s.Cluster.ACLSettings(s.Ctx), list...))
+		output.PrintWarnings(c, syntax.ACLWarnings(access.ReadACLSettings(s.Ctx, s.Cluster), list...))
 		return nil
 	})
 }
@@ -131,7 +131,7 @@ func aclRevoke(c *cli.Context) error {
 				}
 			}
 		}
-		removed, err := s.Cluster.RemoveACLs(s.Ctx, list...)
+		removed, err := access.RemoveACLs(s.Ctx, s.Cluster, list...)
 		for _, a := range removed {
 			fmt.Fprintf(c.App.Writer, "removed: %s\n", a)
 		}
@@ -158,7 +158,7 @@ func aclList(c *cli.Context) error {
 	if err := output.CheckFormat(c); err != nil {
 		return err
 	}
-	var filter operate.ACLFilter
+	var filter access.ACLFilter
 	if len(words) > 0 {
 		resourceType, err := syntax.ResourceTypeOf(words[0])
 		if err != nil {
@@ -177,7 +177,7 @@ func aclList(c *cli.Context) error {
 		filter.Principal = syntax.PrincipalOf(user)
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		list, err := s.Cluster.ACLs(s.Ctx, filter)
+		list, err := access.ACLs(s.Ctx, s.Cluster, filter)
 		if err != nil {
 			return err
 		}
@@ -191,7 +191,7 @@ func aclList(c *cli.Context) error {
 				if a.Prefix {
 					pattern, name = "prefix", a.Name+"*"
 				}
-				t.AddRow(a.Principal, permission, operate.CommandWord(a.Operation), operate.CommandWord(a.Type), pattern, name, a.Host)
+				t.AddRow(a.Principal, permission, access.CommandWord(a.Operation), access.CommandWord(a.Type), pattern, name, a.Host)
 			}
 		})
 	})
@@ -210,7 +210,7 @@ func aclCan(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		access, err := s.Cluster.CheckAccess(s.Ctx, q.Caller, q.Operation, q.Resource)
+		access, err := access.Check(s.Ctx, s.Cluster, q.Caller, q.Operation, q.Resource)
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/bundle"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
@@ -204,7 +204,7 @@ func profileShow(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	properties = operate.HideSecrets(properties)
+	properties = bundle.HideSecrets(properties)
 	if c.String("format") == "json" {
 		return output.PrintData(c, profileSummary{names[0], properties["bootstrap.servers"], names[0] == chosen, s.File(names[0]), properties}, nil)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -74,12 +74,12 @@ func QuotaCommand() *cli.Command {
 }
 
 // entityOf returns the clients that the flags of entityFlags name.
-func entityOf(c *cli.Context) (operate.QuotaEntity, error) {
+func entityOf(c *cli.Context) (access.QuotaEntity, error) {
 	if c.Args().Present() {
 		return nil, fmt.Errorf("%q is left over. Usage: %s", c.Args().First(), c.Command.UsageText)
 	}
-	out := operate.QuotaEntity{}
-	for part, flag := range map[string]string{operate.QuotaUser: "user", operate.QuotaClientID: "client-id", operate.QuotaAddress: "address"} {
+	out := access.QuotaEntity{}
+	for part, flag := range map[string]string{access.QuotaUser: "user", access.QuotaClientID: "client-id", access.QuotaAddress: "address"} {
 		name, isDefault := c.String(flag), c.Bool("default-"+flag)
 		switch {
 		case c.IsSet(flag) && isDefault:
@@ -92,7 +92,7 @@ func entityOf(c *cli.Context) (operate.QuotaEntity, error) {
 			out[part] = &name
 		}
 	}
-	_, hasAddress := out[operate.QuotaAddress]
+	_, hasAddress := out[access.QuotaAddress]
 	switch {
 	case len(out) == 0:
 		return nil, errors.New("for whom? Give --user, --client-id or both, or --address. For all without a quota of their own, give --default-user, --default-client-id or --default-address")
@@ -127,7 +127,7 @@ func quotaSet(c *cli.Context) error {
 		return errors.New("no limit is given: want --produce, --fetch, --requests or --topic-changes; for an address --connections")
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
-		if err := s.Cluster.SetQuotas(s.Ctx, entity, values); err != nil {
+		if err := access.SetQuotas(s.Ctx, s.Cluster, entity, values); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.App.Writer, "%s: %s\n", entity, strings.Join(limits, ", "))
@@ -151,7 +151,7 @@ func quotaRemove(c *cli.Context) error {
 		}
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
-		removed, err := s.Cluster.RemoveQuotas(s.Ctx, entity, keys...)
+		removed, err := access.RemoveQuotas(s.Ctx, s.Cluster, entity, keys...)
 		if err != nil {
 			return err
 		}
@@ -175,7 +175,7 @@ func quotaList(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		list, err := s.Cluster.Quotas(s.Ctx)
+		list, err := access.ListQuotas(s.Ctx, s.Cluster)
 		if err != nil {
 			return err
 		}
@@ -207,13 +207,13 @@ func quotaResolve(c *cli.Context) error {
 	if err := output.CheckFormat(c); err != nil {
 		return err
 	}
-	client := operate.QuotaClient{User: c.String("user"), ClientID: c.String("client-id"), Address: c.String("address")}
+	client := access.QuotaClient{User: c.String("user"), ClientID: c.String("client-id"), Address: c.String("address")}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		all, err := s.Cluster.Quotas(s.Ctx)
+		all, err := access.ListQuotas(s.Ctx, s.Cluster)
 		if err != nil {
 			return err
 		}
-		list, err := operate.ResolveQuotas(all, client)
+		list, err := access.ResolveQuotas(all, client)
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -29,7 +29,7 @@ const bothMechanisms = "both"
 func passwordFlags(mechanismUsage string) []cli.Flag {
 	return connection.Flags(
 		&cli.StringFlag{Name: "mechanism", Usage: "`MECHANISM`: scram-sha-256, scram-sha-512 or both" + mechanismUsage},
-		&cli.IntFlag{Name: "iterations", Usage: fmt.Sprintf("hash the password this many `TIMES`, %d to %d: a higher number makes it slower to guess the password, and to authenticate", operate.MinIterations, operate.MaxIterations), DefaultText: "4096"},
+		&cli.IntFlag{Name: "iterations", Usage: fmt.Sprintf("hash the password this many `TIMES`, %d to %d: a higher number makes it slower to guess the password, and to authenticate", access.MinIterations, access.MaxIterations), DefaultText: "4096"},
 		&cli.StringFlag{Name: "password-file", Usage: "read the password from `FILE`; without it from the terminal or standard input"},
 		&cli.BoolFlag{Name: "generate", Usage: "generate a random password, and write it only to the --out file"},
 		&cli.StringFlag{Name: "out", Usage: "with --generate, write client properties with the password into a new `FILE` that only you can read"},
@@ -80,20 +80,20 @@ func UserCommand() *cli.Command {
 // If --iterations is set, all returned credentials have this number of iterations. Otherwise a
 // mechanism keeps the number that it has in defaults. A mechanism that is not there gets the
 // smallest number that is allowed.
-func credentialsOf(c *cli.Context, defaults []operate.Credential) ([]operate.Credential, error) {
+func credentialsOf(c *cli.Context, defaults []access.Credential) ([]access.Credential, error) {
 	out := slices.Clone(defaults)
 	switch word := strings.ToLower(c.String("mechanism")); word {
 	case "":
 	case "scram-sha-256", "scram-sha-512":
-		out = []operate.Credential{{Mechanism: strings.ToUpper(word)}}
+		out = []access.Credential{{Mechanism: strings.ToUpper(word)}}
 	case bothMechanisms:
-		out = []operate.Credential{{Mechanism: operate.ScramSHA256}, {Mechanism: operate.ScramSHA512}}
+		out = []access.Credential{{Mechanism: access.ScramSHA256}, {Mechanism: access.ScramSHA512}}
 	default:
 		return nil, fmt.Errorf("--mechanism %s: want scram-sha-256, scram-sha-512 or both", word)
 	}
 	n := c.Int("iterations")
-	if c.IsSet("iterations") && (n < operate.MinIterations || n > operate.MaxIterations) {
-		return nil, fmt.Errorf("--iterations %d: want %d to %d", n, operate.MinIterations, operate.MaxIterations)
+	if c.IsSet("iterations") && (n < access.MinIterations || n > access.MaxIterations) {
+		return nil, fmt.Errorf("--iterations %d: want %d to %d", n, access.MinIterations, access.MaxIterations)
 	}
 	for i := range out {
 		for _, d := range defaults {
@@ -104,7 +104,7 @@ func credentialsOf(c *cli.Context, defaults []operate.Credential) ([]operate.Cre
 		if n != 0 {
 			out[i].Iterations = int32(n)
 		}
-		out[i].Iterations = max(out[i].Iterations, operate.MinIterations)
+		out[i].Iterations = max(out[i].Iterations, access.MinIterations)
 	}
 	return out, nil
 }
@@ -137,7 +137,7 @@ func userAdd(c *cli.Context) error {
 	if err := syntax.CheckUserName(user); err != nil {
 		return err
 	}
-	credentials, err := credentialsOf(c, []operate.Credential{{Mechanism: operate.ScramSHA256}, {Mechanism: operate.ScramSHA512}})
+	credentials, err := credentialsOf(c, []access.Credential{{Mechanism: access.ScramSHA256}, {Mechanism: access.ScramSHA512}})
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func userAdd(c *cli.Context) error {
 		return err
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
-		known, err := s.Cluster.Users(s.Ctx, user)
+		known, err := access.Users(s.Ctx, s.Cluster, user)
 		if err != nil {
 			return err
 		}
@@ -193,15 +193,15 @@ func userPasswd(c *cli.Context) error {
 		if err := setPassword(c, s, "changed the password of user "+user, user, password, credentials); err != nil || keepOther {
 			return err
 		}
-		return s.Cluster.DeletePassword(s.Ctx, user, others...)
+		return access.DeletePassword(s.Ctx, s.Cluster, user, others...)
 	})
 }
 
 // otherMechanisms returns the mechanisms for which a user has a password, without those of the
 // given credentials.
-func otherMechanisms(user operate.User, credentials []operate.Credential) (others []string) {
+func otherMechanisms(user access.User, credentials []access.Credential) (others []string) {
 	for _, k := range user.Credentials {
-		if !slices.ContainsFunc(credentials, func(c operate.Credential) bool { return c.Mechanism == k.Mechanism }) {
+		if !slices.ContainsFunc(credentials, func(c access.Credential) bool { return c.Mechanism == k.Mechanism }) {
 			others = append(others, k.Mechanism)
 		}
 	}
@@ -209,20 +209,20 @@ func otherMechanisms(user operate.User, credentials []operate.Credential) (other
 }
 
 // findUser returns a user. It returns an error if the user does not exist.
-func findUser(s *connection.Session, name string) (operate.User, error) {
-	known, err := s.Cluster.Users(s.Ctx, name)
+func findUser(s *connection.Session, name string) (access.User, error) {
+	known, err := access.Users(s.Ctx, s.Cluster, name)
 	if err != nil {
-		return operate.User{}, err
+		return access.User{}, err
 	}
 	if len(known) == 0 {
-		return operate.User{}, exit.Refuse("user %s does not exist; 'kraftgo user list' shows those that do", name)
+		return access.User{}, exit.Refuse("user %s does not exist; 'kraftgo user list' shows those that do", name)
 	}
 	return known[0], nil
 }
 
 // setPassword sets a password, and writes it to the file of --out if there is one. After that it
 // prints the text successText.
-func setPassword(c *cli.Context, s *connection.Session, successText, user, password string, credentials []operate.Credential) error {
+func setPassword(c *cli.Context, s *connection.Session, successText, user, password string, credentials []access.Credential) error {
 	out := c.String("out")
 	var files []string
 	if out != "" {
@@ -232,7 +232,7 @@ func setPassword(c *cli.Context, s *connection.Session, successText, user, passw
 		}
 	}
 	for i, credential := range slices.Backward(credentials) { // first the one whose mechanism the file has
-		err := s.Cluster.SetPassword(s.Ctx, user, password, credential)
+		err := access.SetPassword(s.Ctx, s.Cluster, user, password, credential)
 		if err == nil {
 			continue
 		}
@@ -269,7 +269,7 @@ func userList(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		users, err := s.Cluster.Users(s.Ctx)
+		users, err := access.Users(s.Ctx, s.Cluster)
 		if err != nil {
 			return err
 		}
@@ -307,7 +307,7 @@ func userRemove(c *cli.Context) error {
 		if err := checkLockout(c, s, known.Name, "user "+known.Name); err != nil {
 			return err
 		}
-		if err := s.Cluster.DeletePassword(s.Ctx, known.Name, otherMechanisms(known, nil)...); err != nil {
+		if err := access.DeletePassword(s.Ctx, s.Cluster, known.Name, otherMechanisms(known, nil)...); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.App.Writer, "removed user %s\n", escape.Name(known.Name))
@@ -328,7 +328,7 @@ func checkLockout(c *cli.Context, s *connection.Session, user, what string) erro
 	if login.Options["username"] != user && !strings.EqualFold(login.Options["tokenauth"], "true") {
 		return nil
 	}
-	if found, err := s.Cluster.HasOtherAdministrator(s.Ctx, user); err != nil || found {
+	if found, err := access.HasOtherAdministrator(s.Ctx, s.Cluster, user); err != nil || found {
 		return err
 	}
 	return exit.Refuse("%s is kept: no other user with a password may manage users and ACLs, so all could be locked out. "+
@@ -337,7 +337,7 @@ func checkLockout(c *cli.Context, s *connection.Session, user, what string) erro
 
 // removePassword removes the password of a user for one mechanism. It refuses to remove the last
 // one, which would remove the user.
-func removePassword(c *cli.Context, s *connection.Session, user operate.User, chosen []operate.Credential) error {
+func removePassword(c *cli.Context, s *connection.Session, user access.User, chosen []access.Credential) error {
 	mechanism := chosen[0].Mechanism
 	switch others := otherMechanisms(user, chosen); {
 	case len(others) == len(user.Credentials):
@@ -345,7 +345,7 @@ func removePassword(c *cli.Context, s *connection.Session, user operate.User, ch
 	case len(others) == 0:
 		return exit.Refuse("user %s has no other password; 'kraftgo user remove %s' removes the user", user.Name, escape.Argument(user.Name))
 	}
-	if err := s.Cluster.DeletePassword(s.Ctx, user.Name, mechanism); err != nil {
+	if err := access.DeletePassword(s.Ctx, s.Cluster, user.Name, mechanism); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.App.Writer, "removed the %s password of user %s\n", mechanism, escape.Name(user.Name))

@@ -9,6 +9,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -87,13 +89,13 @@ func bucketStatus(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		status, err := s.Cluster.BackupStatus(s.Ctx)
+		status, err := health.BackupStatus(s.Ctx, s.Cluster)
 		if err != nil {
 			return err
 		}
 		out := shownStatus{Status: status}
 		if status.IsOn {
-			_, out.Restores, _ = s.Cluster.BackupTopics(s.Ctx, "") // that needs a controller, and another right
+			_, out.Restores, _ = backups.Topics(s.Ctx, s.Cluster, "") // that needs a controller, and another right
 		}
 		err = output.PrintData(c, out, func(t *output.Table) {
 			addPoint := func(label string, p *backupstatus.Point) {
@@ -157,7 +159,7 @@ func bucketMark(c *cli.Context) error {
 		return err
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
-		m, err := s.Cluster.MarkPoint(s.Ctx, names[0])
+		m, err := backups.MarkPoint(s.Ctx, s.Cluster, names[0])
 		if err != nil {
 			return err
 		}
@@ -171,7 +173,7 @@ func bucketUnmark(c *cli.Context) error {
 		return err
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
-		if err := s.Cluster.UnmarkPoint(s.Ctx, names[0]); err != nil {
+		if err := backups.UnmarkPoint(s.Ctx, s.Cluster, names[0]); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.App.Writer, "removed mark %s\n", names[0])
@@ -187,9 +189,9 @@ func bucketAdopt(c *cli.Context) error {
 		var other *backupstatus.Point
 		var err error
 		if c.Bool("force") {
-			other, err = s.Cluster.TakeBucketBack(s.Ctx)
+			other, err = backups.TakeBucketBack(s.Ctx, s.Cluster)
 		} else {
-			err = s.Cluster.AdoptBucket(s.Ctx)
+			err = backups.AdoptBucket(s.Ctx, s.Cluster)
 		}
 		if err != nil {
 			return err

@@ -14,6 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -47,7 +49,7 @@ func UndeleteCommand() *cli.Command {
 			if c.NArg() == 0 && !slices.ContainsFunc([]string{"as", "id", "config", "cancel", "skip-damage", "dry-run"}, c.IsSet) {
 				return listDeleted(c)
 			}
-			return bringTopicBack(c, (*operate.Client).CheckUndelete, (*operate.Client).UndeleteTopic)
+			return bringTopicBack(c, backups.CheckUndelete, backups.UndeleteTopic)
 		}),
 	}
 }
@@ -60,7 +62,7 @@ func RestoreTopicCommand() *cli.Command {
 			"\n\nA copy under another name keeps its records forever. Under its own name, which must be free, the topic also gets the offsets that groups had.",
 		Flags: restoreTopicFlags(PointFlags()...),
 		Action: exit.EndOnSignal(func(c *cli.Context) error {
-			return bringTopicBack(c, (*operate.Client).CheckRestore, (*operate.Client).RestoreTopic)
+			return bringTopicBack(c, backups.CheckRestore, backups.RestoreTopic)
 		}),
 	}
 }
@@ -70,12 +72,12 @@ func listDeleted(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		deleted, _, err := s.Cluster.BackupTopics(s.Ctx, "")
+		deleted, _, err := backups.Topics(s.Ctx, s.Cluster, "")
 		if err != nil {
 			return err
 		}
 		if len(deleted) == 0 {
-			if status, err := s.Cluster.BackupStatus(s.Ctx); err == nil && !status.IsOn {
+			if status, err := health.BackupStatus(s.Ctx, s.Cluster); err == nil && !status.IsOn {
 				return exit.Refuse("this cluster has no backup, so no topic can be brought back")
 			}
 		}
@@ -92,8 +94,8 @@ func listDeleted(c *cli.Context) error {
 	})
 }
 
-func bringTopicBack(c *cli.Context, check func(*operate.Client, context.Context, string, backupstatus.TopicOptions) error,
-	begin func(*operate.Client, context.Context, string, backupstatus.TopicOptions) (backupstatus.TopicRestore, error),
+func bringTopicBack(c *cli.Context, check func(context.Context, *operate.Client, string, backupstatus.TopicOptions) error,
+	begin func(context.Context, *operate.Client, string, backupstatus.TopicOptions) (backupstatus.TopicRestore, error),
 ) error {
 	if c.Bool("dry-run") && c.Bool("cancel") {
 		return errors.New("--dry-run changes nothing, and --cancel does: give only one of them")
@@ -111,7 +113,7 @@ func bringTopicBack(c *cli.Context, check func(*operate.Client, context.Context,
 	return connection.WithChange(c, func(s *connection.Session) error {
 		if c.Bool("cancel") {
 			name := cmp.Or(o.As, names[0])
-			if err := s.Cluster.CancelTopicRestore(s.Ctx, name); err != nil {
+			if err := backups.CancelTopicRestore(s.Ctx, s.Cluster, name); err != nil {
 				return err
 			}
 			return output.PrintResult(c, map[string]string{"cancelled": name}, "cancelled the restore of topic %s", name)
@@ -120,13 +122,13 @@ func bringTopicBack(c *cli.Context, check func(*operate.Client, context.Context,
 			return err
 		}
 		if c.Bool("dry-run") {
-			if err := check(s.Cluster, s.Ctx, names[0], o); err != nil {
+			if err := check(s.Ctx, s.Cluster, names[0], o); err != nil {
 				return err
 			}
 			name := cmp.Or(o.As, names[0])
 			return output.PrintResult(c, map[string]string{"wouldRestore": name}, "would restore topic %s; nothing was changed", name)
 		}
-		r, err := begin(s.Cluster, s.Ctx, names[0], o)
+		r, err := begin(s.Ctx, s.Cluster, names[0], o)
 		if err == nil && !c.Bool("no-wait") {
 			r, err = followRestore(c, s, r)
 		}
@@ -145,7 +147,7 @@ func followRestore(c *cli.Context, s *connection.Session, r backupstatus.TopicRe
 			return r, exit.Refuse("the cluster goes on with topic %s: 'kraftgo bucket status' shows how far it is, and --cancel ends that", r.Topic)
 		}
 		ctx, cancel := context.WithTimeout(c.Context, operate.RequestTimeout)
-		now, err := s.Cluster.TopicRestore(ctx, r.ID)
+		now, err := backups.TopicRestore(ctx, s.Cluster, r.ID)
 		if cancel(); err == nil {
 			r, answeredAt = now, time.Now()
 		} else if time.Since(answeredAt) > time.Minute {
@@ -231,7 +233,7 @@ func printRestore(c *cli.Context, r *backupstatus.TopicRestore, o backupstatus.T
 func Undeletable(s *connection.Session) map[string]backupstatus.DeletedTopic {
 	ctx, cancel := context.WithTimeout(s.Ctx, 3*time.Second)
 	defer cancel()
-	list, _, err := s.Cluster.BackupTopics(ctx, "")
+	list, _, err := backups.Topics(ctx, s.Cluster, "")
 	if err != nil {
 		return nil
 	}
@@ -255,7 +257,7 @@ func NoteUndeletion(c *cli.Context, s *connection.Session, topics []string, befo
 	}
 	var risk string
 	if len(keptUntil) > 0 {
-		risk = s.Cluster.UndeleteRisk(s.Ctx)
+		risk = health.UndeleteRisk(s.Ctx, s.Cluster)
 	}
 	promise := "brings it back"
 	if risk != "" {

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -77,7 +78,7 @@ func enableBalancer(c *cli.Context, on bool) error {
 		if b, err := s.Cluster.Balancer(s.Ctx); err == nil && b == nil {
 			return noBalancer()
 		}
-		if err := s.Cluster.EnableBalancer(s.Ctx, on); err != nil {
+		if err := moves.EnableBalancer(s.Ctx, s.Cluster, on); err != nil {
 			return err
 		}
 		text := "the balancer is paused; 'kraftgo cluster balance resume' turns it on again"

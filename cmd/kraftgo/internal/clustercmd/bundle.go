@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/bundle"
 	"github.com/kraftgo/kraftgo/cluster/security/sasl"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -72,7 +73,7 @@ func clusterBundle(c *cli.Context) error {
 		return err
 	}
 	fmt.Fprintln(c.App.ErrWriter, "collecting; this takes some seconds for each broker")
-	bundle := operate.CollectBundle(c.Context, client, options)
+	bundle := bundle.Collect(c.Context, client, options)
 	if err := context.Cause(c.Context); err != nil {
 		return fmt.Errorf("nothing was written: %w", err)
 	}
@@ -91,8 +92,8 @@ func clusterBundle(c *cli.Context) error {
 
 // bundleOptions returns what the flags say. On admin listeners that require a login, the bundle
 // uses the login of the client.
-func bundleOptions(c *cli.Context) (operate.BundleOptions, error) {
-	o := operate.BundleOptions{ProgramVersion: environ.Of(c).Build.String(), Logs: cmdline.RepeatedValues(c, "log")}
+func bundleOptions(c *cli.Context) (bundle.Options, error) {
+	o := bundle.Options{ProgramVersion: environ.Of(c).Build.String(), Logs: cmdline.RepeatedValues(c, "log")}
 	// The log files are read later. Here the command only checks that it can open them, so that a
 	// wrong name is an error before anything is collected.
 	for _, name := range o.Logs {
@@ -106,7 +107,7 @@ func bundleOptions(c *cli.Context) (operate.BundleOptions, error) {
 	if err != nil {
 		return o, err
 	}
-	o.Secrets = operate.Secrets(properties)
+	o.Secrets = bundle.Secrets(properties)
 	if login, err := sasl.ParseJAAS(properties["sasl.jaas.config"]); err == nil {
 		o.Admin.User, o.Admin.Password = login.Options["username"], login.Options["password"]
 		o.Secrets = append(o.Secrets, login.Options["password"], login.Options["clientSecret"])

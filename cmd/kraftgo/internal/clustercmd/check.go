@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/check"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -54,7 +55,7 @@ type nodeReport struct {
 	measure.Report
 }
 
-func newCheckReport(found operate.Checkup) checkReport {
+func newCheckReport(found check.Checkup) checkReport {
 	out := checkReport{Findings: []problemReport{}, Nodes: []nodeReport{}}
 	for _, p := range found.Findings {
 		out.Findings = append(out.Findings, newProblemReport(p))
@@ -87,7 +88,7 @@ func clusterCheck(c *cli.Context) error {
 	return connection.WithSession(c, func(s *connection.Session) error {
 		s.StopNotice()    // a line for each broker shows the progress
 		s.Ctx = c.Context // each step has a timeout of its own, and there may be many nodes
-		found, err := s.Cluster.Check(s.Ctx, properties, func(broker int32) {
+		found, err := check.Run(s.Ctx, s.Cluster, properties, func(broker int32) {
 			fmt.Fprintf(c.App.ErrWriter, "measuring broker %d\n", broker)
 		})
 		if err != nil {
@@ -99,7 +100,7 @@ func clusterCheck(c *cli.Context) error {
 }
 
 // printCheck prints a report. It returns an error if a finding is more serious than a note.
-func printCheck(c *cli.Context, found operate.Checkup) error {
+func printCheck(c *cli.Context, found check.Checkup) error {
 	report := newCheckReport(found)
 	err := output.PrintData(c, report, func(t *output.Table) {
 		for _, p := range report.Findings {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/measure"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/check"
 	"github.com/kraftgo/kraftgo/storage/logdirs"
 	"github.com/kraftgo/kraftgo/storage/vfs"
 )
@@ -41,7 +42,7 @@ func checkMachine(c *cli.Context) error {
 	for _, path := range append([]string{dir}, others...) {
 		report.Directories = append(report.Directories, measure.Disk(c.Context, path))
 	}
-	return printCheck(c, operate.Checkup{Findings: operate.AssessMachine(report), Nodes: []operate.NodeReport{{Broker: operate.NoBroker, Report: report}}})
+	return printCheck(c, check.Checkup{Findings: check.AssessMachine(report), Nodes: []check.NodeReport{{Broker: operate.NoBroker, Report: report}}})
 }
 
 func isDirectory(name string) bool {

@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -41,11 +42,11 @@ func setCordon(c *cli.Context, cordon bool) error {
 		return err
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
-		set, word := s.Cluster.Uncordon, "gets new replicas again"
+		set, word := moves.Uncordon, "gets new replicas again"
 		if cordon {
-			set, word = s.Cluster.Cordon, "gets no new replicas"
+			set, word = moves.Cordon, "gets no new replicas"
 		}
-		if err := set(s.Ctx, id); err != nil {
+		if err := set(s.Ctx, s.Cluster, id); err != nil {
 			return err
 		}
 		return output.PrintResult(c, cordonResult{id, cordon}, "broker %d %s", id, word)

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -18,7 +19,7 @@ func drainCommand() *cli.Command {
 		Description: cmdline.Example("  kraftgo node drain 3 --watch") +
 			"\n\nThe broker is cordoned first, and stays so until 'kraftgo node uncordon 3'. The replicas of a partition stay spread over the racks\nwhere possible. If the broker is down or was removed, its replicas are copied from others that are in sync.",
 		Flags:  connection.Flags(moving.Flags()...),
-		Action: exit.EndOnSignal(func(c *cli.Context) error { return drainOrDecommission(c, (*operate.Client).Drain) }),
+		Action: exit.EndOnSignal(func(c *cli.Context) error { return drainOrDecommission(c, moves.Drain) }),
 	}
 }
 
@@ -28,11 +29,11 @@ func decommissionCommand() *cli.Command {
 		Description: cmdline.Example("  kraftgo node decommission 3 --watch") +
 			"\n\nIf the broker runs kraftgo, it stops when it is out of the cluster. Without --watch the command only starts the reassignments; run it\nagain when they are complete, to remove the broker.",
 		Flags:  connection.Flags(moving.Flags()...),
-		Action: exit.EndOnSignal(func(c *cli.Context) error { return drainOrDecommission(c, (*operate.Client).Decommission) }),
+		Action: exit.EndOnSignal(func(c *cli.Context) error { return drainOrDecommission(c, moves.Decommission) }),
 	}
 }
 
-func drainOrDecommission(c *cli.Context, operation func(*operate.Client, context.Context, int32, operate.MoveOptions, func(operate.Event)) error) error {
+func drainOrDecommission(c *cli.Context, operation func(context.Context, *operate.Client, int32, moves.Options, func(moves.Event)) error) error {
 	id, err := brokerArgument(c)
 	if err != nil {
 		return err
@@ -43,6 +44,6 @@ func drainOrDecommission(c *cli.Context, operation func(*operate.Client, context
 	}
 	connection.NoteDefaultProfile(c)
 	return connection.WithSession(c, func(s *connection.Session) error {
-		return operation(s.Cluster, c.Context, id, options, moving.Reporter(c, s, options))
+		return operation(c.Context, s.Cluster, id, options, moving.Reporter(c, s, options))
 	})
 }

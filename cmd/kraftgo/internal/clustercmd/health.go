@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -50,7 +51,7 @@ type healthReport struct {
 	Notes    []string        `json:"notes"`   // no problems, but worth knowing
 	Details  []problemReport `json:"details"` // the problems, then the notes
 
-	isUnknown, isPartial bool // as the methods of operate.Health
+	isUnknown, isPartial bool // as the methods of health.Health
 }
 
 // problemReport is a problem or a note, as 'cluster health' prints it.
@@ -89,7 +90,7 @@ func (p problemReport) addTo(t *output.Table, label string) {
 	}
 }
 
-func newHealthReport(h operate.Health) healthReport {
+func newHealthReport(h health.Health) healthReport {
 	out := healthReport{Healthy: h.Healthy(), Problems: []string{}, Notes: []string{}, Details: []problemReport{}}
 	out.isUnknown = h.IsUnknown()
 	out.isPartial = h.IsPartial()
@@ -137,7 +138,7 @@ func clusterHealth(c *cli.Context) error {
 		return watchHealth(c)
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		health, err := s.Cluster.Health(s.Ctx)
+		health, err := health.Get(s.Ctx, s.Cluster)
 		if err != nil {
 			return err
 		}
@@ -177,25 +178,25 @@ func followHealth(ctx context.Context, c *cli.Context, report func(healthReport)
 		return err
 	}
 	for {
-		var health operate.Health
+		var state health.Health
 		var err error
 		if s == nil {
 			s, err = connection.OpenWithin(ctx, c, connection.ReachTimeout)
 		}
 		if err == nil {
 			s.Renew(ctx)
-			health, err = s.Cluster.Health(s.Ctx)
-			rights.GrantNames(c).NameUserIn(health.Problems, health.Notes)
+			state, err = health.Get(s.Ctx, s.Cluster)
+			rights.GrantNames(c).NameUserIn(state.Problems, state.Notes)
 		}
 		// A socket may notice the deadline of ctx before ctx does.
 		if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !time.Now().Before(deadline) {
 			return nil
 		}
 		if err != nil {
-			health.Problems = []operate.Problem{{Kind: operate.NoAnswer, Severity: operate.Critical, Broker: operate.NoBroker, Text: err.Error(),
+			state.Problems = []operate.Problem{{Kind: operate.NoAnswer, Severity: operate.Critical, Broker: operate.NoBroker, Text: err.Error(),
 				Next: "start the brokers, or give the address of one that runs with --bootstrap-server"}}
 		}
-		if !report(newHealthReport(health)) {
+		if !report(newHealthReport(state)) {
 			return nil
 		}
 		if !backoff.Sleep(ctx, healthInterval) {

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -23,10 +24,10 @@ import (
 
 // givenPlan is a plan that was read from a file.
 type givenPlan struct {
-	assignments []operate.Assignment
-	dirs        []operate.ReplicaDir
-	moves       []operate.Move // of the entries that say from which replicas they were planned
-	isPlanned   bool           // 'reassign plan' has written it
+	assignments []moves.Assignment
+	dirs        []moves.ReplicaDir
+	moves       []moves.Move // of the entries that say from which replicas they were planned
+	isPlanned   bool         // 'reassign plan' has written it
 }
 
 // readPlan reads the plan that the argument of the command names.
@@ -105,9 +106,9 @@ func parsePlan(text []byte) (*givenPlan, error) {
 			return nil, fmt.Errorf("is no plan: partition %s stands there twice, or without replicas", at)
 		}
 		seen[at] = true
-		plan.assignments = append(plan.assignments, operate.Assignment{Topic: *p.Topic, Partition: *p.Partition, Replicas: p.Replicas})
+		plan.assignments = append(plan.assignments, moves.Assignment{Topic: *p.Topic, Partition: *p.Partition, Replicas: p.Replicas})
 		if p.PlannedFrom != nil {
-			plan.moves = append(plan.moves, operate.Move{Topic: *p.Topic, Partition: *p.Partition, From: p.PlannedFrom, To: p.Replicas})
+			plan.moves = append(plan.moves, moves.Move{Topic: *p.Topic, Partition: *p.Partition, From: p.PlannedFrom, To: p.Replicas})
 		}
 		for k, path := range p.LogDirs {
 			switch {
@@ -115,7 +116,7 @@ func parsePlan(text []byte) (*givenPlan, error) {
 			case len(p.LogDirs) != len(p.Replicas):
 				return nil, fmt.Errorf("is no plan: partition %s has %s and %d log_dirs; give a path or \"any\" for each replica", at, plural.Count(len(p.Replicas), "replica"), len(p.LogDirs))
 			default:
-				plan.dirs = append(plan.dirs, operate.ReplicaDir{TopicPartition: at, Broker: p.Replicas[k], Path: cmp.Or(strings.TrimRight(path, "/"), path)})
+				plan.dirs = append(plan.dirs, moves.ReplicaDir{TopicPartition: at, Broker: p.Replicas[k], Path: cmp.Or(strings.TrimRight(path, "/"), path)})
 			}
 		}
 	}

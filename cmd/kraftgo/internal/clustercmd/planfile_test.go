@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
 )
 
@@ -24,7 +25,7 @@ func TestNoPlanIsMisread(t *testing.T) {
 			t.Errorf("%s: got %v, %v; want an empty plan", text, plan, err)
 		}
 	}
-	want := operate.ReplicaDir{TopicPartition: operate.TopicPartition{Topic: "t", Partition: 1}, Broker: 2, Path: "/data"}
+	want := moves.ReplicaDir{TopicPartition: operate.TopicPartition{Topic: "t", Partition: 1}, Broker: 2, Path: "/data"}
 	if plan, err := parsePlan([]byte(strings.Replace(whole, "any", "/data/", 1))); err != nil || len(plan.dirs) != 1 || plan.dirs[0] != want {
 		t.Errorf("a plan with log_dirs: got %v, %v; want the directory of broker 2", plan, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -80,30 +81,30 @@ func rateFlag() cli.Flag {
 type planFile struct {
 	Version    int            `json:"version"`
 	Partitions []plannedEntry `json:"partitions"`
-	Planned    bool           `json:"planned"` // Kafka's tool ignores it; see operate.MoveOptions.IsPlanned
+	Planned    bool           `json:"planned"` // Kafka's tool ignores it; see moves.Options.IsPlanned
 }
 
 // plannedEntry is a partition in a planFile.
 type plannedEntry struct {
-	operate.Assignment
+	moves.Assignment
 	PlannedFrom []int32 `json:"plannedFrom"` // its replicas when the plan was made; Kafka's tool ignores it
 }
 
 // planReport is a plan as 'reassign plan' prints it.
 type planReport struct {
-	Moves    []operate.Move         `json:"moves"`
-	Problems []string               `json:"problems"`
-	Bytes    int64                  `json:"bytes"`
-	Seconds  float64                `json:"seconds"` // an estimate for 'reassign apply --watch' at the rate of --rate
-	Brokers  []operate.BrokerChange `json:"brokers"`
+	Moves    []moves.Move         `json:"moves"`
+	Problems []string             `json:"problems"`
+	Bytes    int64                `json:"bytes"`
+	Seconds  float64              `json:"seconds"` // an estimate for 'reassign apply --watch' at the rate of --rate
+	Brokers  []moves.BrokerChange `json:"brokers"`
 }
 
 // newPlanReport returns the report about a plan. The parameter rate is how many bytes a second each
 // broker receives.
-func newPlanReport(p operate.Plan, rate int64) planReport {
+func newPlanReport(p moves.Plan, rate int64) planReport {
 	return planReport{
-		Moves: append([]operate.Move{}, p.Moves...), Problems: append([]string{}, p.Problems...),
-		Bytes: p.Bytes(), Seconds: p.EstimateSeconds(rate, operate.DefaultAtATime), Brokers: p.Brokers,
+		Moves: append([]moves.Move{}, p.Moves...), Problems: append([]string{}, p.Problems...),
+		Bytes: p.Bytes(), Seconds: p.EstimateSeconds(rate, moves.DefaultAtATime), Brokers: p.Brokers,
 	}
 }
 
@@ -128,7 +129,7 @@ func reassignPlan(c *cli.Context) error {
 	if err := output.CheckFormatAndNoArguments(c); err != nil {
 		return err
 	}
-	goals := operate.Goals{Spread: c.Bool("spread"), Racks: c.Bool("racks"), Topics: cmdline.RepeatedValues(c, "topic")}
+	goals := moves.Goals{Spread: c.Bool("spread"), Racks: c.Bool("racks"), Topics: cmdline.RepeatedValues(c, "topic")}
 	for _, v := range cmdline.RepeatedValues(c, "drain") {
 		id, err := strconv.ParseInt(v, 10, 32)
 		if err != nil {
@@ -144,7 +145,7 @@ func reassignPlan(c *cli.Context) error {
 		return fmt.Errorf("--rate: %w", err)
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		plan, err := s.Cluster.PlanMoves(s.Ctx, goals)
+		plan, err := moves.PlanMoves(s.Ctx, s.Cluster, goals)
 		if err != nil {
 			return err
 		}
@@ -170,19 +171,19 @@ func reassignPlan(c *cli.Context) error {
 		if topics := leftAloneIn(s, plan); len(topics) > 0 && (goals.Spread || goals.Racks) {
 			fmt.Fprintf(c.App.ErrWriter, "note: the plan moves topics that were assigned by hand or have balance=never: %s; --topic limits it to others\n", operate.FormatNames(topics))
 		}
-		fmt.Fprintf(c.App.ErrWriter, "%s at %s/s into each broker\n", moving.PlanSummary(plan, rate, operate.DefaultAtATime), operate.FormatBytes(rate))
+		fmt.Fprintf(c.App.ErrWriter, "%s at %s/s into each broker\n", moving.PlanSummary(plan, rate, moves.DefaultAtATime), operate.FormatBytes(rate))
 		return err
 	})
 }
 
 // leftAloneIn returns the topics of a plan that the balancer would not move.
-func leftAloneIn(s *connection.Session, plan operate.Plan) []string {
+func leftAloneIn(s *connection.Session, plan moves.Plan) []string {
 	b, _ := s.Cluster.Balancer(s.Ctx) // nil after an error; the plan is right without the note
 	if b == nil {
 		return nil
 	}
 	return slices.DeleteFunc(b.LeftAlone, func(topic string) bool {
-		return !slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return m.Topic == topic })
+		return !slices.ContainsFunc(plan.Moves, func(m moves.Move) bool { return m.Topic == topic })
 	})
 }
 
@@ -202,7 +203,7 @@ func reassignApply(c *cli.Context) error {
 		}
 		options.IsPlanned = plan.isPlanned
 		if len(plan.dirs) == 0 {
-			return s.Cluster.MoveReplicas(c.Context, plan.assignments, options, moving.Reporter(c, s, options))
+			return moves.MoveReplicas(c.Context, s.Cluster, plan.assignments, options, moving.Reporter(c, s, options))
 		}
 		return applyWithDirs(c, s, plan, options)
 	})
@@ -214,7 +215,7 @@ func checkPlanIsCurrent(s *connection.Session, plan *givenPlan) error {
 		return nil
 	}
 	now, err := s.Cluster.PartitionStates(s.Ctx)
-	if i := slices.IndexFunc(plan.moves, now.IsOutdated); err == nil && i >= 0 {
+	if i := slices.IndexFunc(plan.moves, func(m moves.Move) bool { return moves.IsOutdated(now, m) }); err == nil && i >= 0 {
 		at := operate.TopicPartition{Topic: plan.moves[i].Topic, Partition: plan.moves[i].Partition}
 		return exit.Refuse("nothing was moved, since the replicas of %s have changed since the plan was made; 'kraftgo reassign plan' makes a new one, and an entry without plannedFrom is not checked", at)
 	}
@@ -223,14 +224,14 @@ func checkPlanIsCurrent(s *connection.Session, plan *givenPlan) error {
 
 // applyWithDirs carries out a plan that has log_dirs. The brokers learn the directories first, so that
 // they create new replicas there.
-func applyWithDirs(c *cli.Context, s *connection.Session, plan *givenPlan, options operate.MoveOptions) error {
-	if err := s.Cluster.CheckReplicaDirs(s.Ctx, plan.dirs); err != nil {
+func applyWithDirs(c *cli.Context, s *connection.Session, plan *givenPlan, options moves.Options) error {
+	if err := moves.CheckReplicaDirs(s.Ctx, s.Cluster, plan.dirs); err != nil {
 		return err
 	}
-	if err := s.Cluster.MoveReplicaDirs(s.Ctx, plan.dirs); err != nil {
+	if err := moves.MoveReplicaDirs(s.Ctx, s.Cluster, plan.dirs); err != nil {
 		return err
 	}
-	if err := s.Cluster.MoveReplicas(c.Context, plan.assignments, options, moving.Reporter(c, s, options)); err != nil {
+	if err := moves.MoveReplicas(c.Context, s.Cluster, plan.assignments, options, moving.Reporter(c, s, options)); err != nil {
 		return err
 	}
 	if !options.Wait {
@@ -238,7 +239,7 @@ func applyWithDirs(c *cli.Context, s *connection.Session, plan *givenPlan, optio
 			plural.Count(len(plan.dirs), "replica"), plural.Pick(len(plan.dirs), "goes", "go"), plural.Pick(len(plan.dirs), "directory", "directories"))
 		return nil
 	}
-	if err := s.Cluster.AwaitReplicaDirs(c.Context, plan.dirs); err != nil {
+	if err := moves.AwaitReplicaDirs(c.Context, s.Cluster, plan.dirs); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.App.ErrWriter, "%s %s in the log %s that the plan names\n",
@@ -251,7 +252,7 @@ func reassignStatus(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		moves, err := s.Cluster.MovesUnderWay(s.Ctx)
+		moves, err := moves.UnderWay(s.Ctx, s.Cluster)
 		if err != nil {
 			return err
 		}
@@ -283,13 +284,13 @@ func reassignCancel(c *cli.Context) error {
 				return err
 			}
 		}
-		cancelled, err := s.Cluster.CancelMoves(s.Ctx, partitions)
+		cancelled, err := moves.Cancel(s.Ctx, s.Cluster, partitions)
 		if err != nil {
 			return err
 		}
 		fmt.Fprintf(c.App.Writer, "cancelled %d\n", cancelled)
 		// The moves are cancelled, so an error only leaves out the note.
-		if isThrottled, _ := s.Cluster.IsThrottled(s.Ctx); isThrottled {
+		if isThrottled, _ := moves.IsThrottled(s.Ctx, s.Cluster); isThrottled {
 			output.PrintNote(c, "a throttle stays until 'kraftgo reassign unthrottle' takes it away")
 		}
 		return nil
@@ -302,7 +303,7 @@ func reassignUnthrottle(c *cli.Context) error {
 	}
 	connection.NoteDefaultProfile(c)
 	return connection.WithSession(c, func(s *connection.Session) error {
-		brokers, topics, err := s.Cluster.RemoveThrottles(s.Ctx)
+		brokers, topics, err := moves.RemoveThrottles(s.Ctx, s.Cluster)
 		if err != nil {
 			return err
 		}

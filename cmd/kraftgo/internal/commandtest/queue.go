@@ -13,7 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
@@ -90,9 +91,9 @@ func (q *Queue) Fill(words string) {
 }
 
 // Describe returns what 'group describe' shows of the group.
-func (q *Queue) Describe() operate.GroupDescription {
+func (q *Queue) Describe() groups.GroupDescription {
 	q.Helper()
-	return Parse[[]operate.GroupDescription](q.T, q.Must("group describe GROUP --format json"))[0]
+	return Parse[[]groups.GroupDescription](q.T, q.Must("group describe GROUP --format json"))[0]
 }
 
 // AwaitLag waits until the group has a lag of so many records.
@@ -139,7 +140,7 @@ func (q *Queue) UseDeadLetters(copies string) {
 
 // Letter is a dead letter as 'group dead-letters' prints it in JSON.
 type Letter struct {
-	operate.DeadLetter
+	queues.DeadLetter
 	Content json.RawMessage `json:"record"`
 }
 

@@ -11,6 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -163,7 +165,7 @@ func changeSettings(c *cli.Context, r operate.Resource, changes []operate.Settin
 		}
 		for _, change := range changes {
 			if change.Name == "errors.deadletterqueue.topic.name" && change.Value != nil && *change.Value != "" {
-				if problem := s.Cluster.DeadLetterTopicProblem(s.Ctx, *change.Value); problem != "" {
+				if problem := queues.DeadLetterTopicProblem(s.Ctx, s.Cluster, *change.Value); problem != "" {
 					output.PrintNote(c, "warning: dead letters cannot be written yet: %s", problem)
 				}
 			}
@@ -175,7 +177,7 @@ func changeSettings(c *cli.Context, r operate.Resource, changes []operate.Settin
 // noteMissingGroup says that a group with new settings does not exist. That is how a new group is
 // prepared, but the name may also be misspelt.
 func noteMissingGroup(c *cli.Context, s *connection.Session, group string) {
-	exists, nearest, err := s.Cluster.GroupExists(s.Ctx, group)
+	exists, nearest, err := groups.Exists(s.Ctx, s.Cluster, group)
 	if exists || err != nil { // the change does not need the list of groups
 		return
 	}

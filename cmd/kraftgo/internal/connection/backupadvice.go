@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/metadata/control"
 )
 
@@ -16,7 +17,7 @@ const adviceTimeout = 2 * time.Second
 func (s *Session) AdviseOfBackup(w io.Writer) {
 	ctx, cancel := context.WithTimeout(s.Ctx, adviceTimeout)
 	defer cancel()
-	if status, err := s.Cluster.BackupStatus(ctx); err == nil && status.Newest != nil {
+	if status, err := health.BackupStatus(ctx, s.Cluster); err == nil && status.Newest != nil {
 		fmt.Fprintln(w, control.BackupAdvice)
 	}
 }

@@ -3,7 +3,7 @@ package declare
 import (
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -58,9 +58,9 @@ type Change struct {
 	topic       *topic
 	settings    []setting
 	password    string
-	credentials []operate.Credential
-	acl         operate.ACL
-	quotas      operate.Quotas
+	credentials []access.Credential
+	acl         access.ACL
+	quotas      access.Quotas
 	registry    registryChange
 }
 

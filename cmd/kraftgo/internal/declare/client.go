@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -99,12 +100,14 @@ func (c *Client) replicaCounts(ctx context.Context, topics []kadm.TopicDetail) m
 	return c.cluster.ReplicaCounts(ctx, topics...)
 }
 
-func (c *Client) acls(ctx context.Context) ([]operate.ACL, error) {
-	return timed(ctx, func(ctx context.Context) ([]operate.ACL, error) { return c.cluster.ACLs(ctx, operate.ACLFilter{}) })
+func (c *Client) acls(ctx context.Context) ([]access.ACL, error) {
+	return timed(ctx, func(ctx context.Context) ([]access.ACL, error) {
+		return access.ACLs(ctx, c.cluster, access.ACLFilter{})
+	})
 }
 
-func (c *Client) users(ctx context.Context) ([]operate.User, error) {
-	return timed(ctx, func(ctx context.Context) ([]operate.User, error) { return c.cluster.Users(ctx) })
+func (c *Client) users(ctx context.Context) ([]access.User, error) {
+	return timed(ctx, func(ctx context.Context) ([]access.User, error) { return access.Users(ctx, c.cluster) })
 }
 
 func (c *Client) brokerSettings(ctx context.Context, broker int32) ([]operate.Setting, error) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 )
 
 // This file finds the DENYs that must not be pruned.
@@ -15,11 +15,11 @@ import (
 // them, they would have a right that neither the cluster nor the files gave.
 type leftovers struct {
 	users []string // principals
-	acls  []operate.ACL
+	acls  []access.ACL
 }
 
 // limitedBy returns the principal of a leftover that a DENY limits, or "".
-func (g *guard) limitedBy(deny operate.ACL, wanted []acl) string {
+func (g *guard) limitedBy(deny access.ACL, wanted []acl) string {
 	for _, a := range g.kept.acls {
 		if !g.isSuperUser(a.Principal) && mayShareCaller(deny.Principal, a.Principal) && overrides(deny, a) {
 			return a.Principal
@@ -27,7 +27,7 @@ func (g *guard) limitedBy(deny operate.ACL, wanted []acl) string {
 	}
 	for _, user := range g.kept.users {
 		// A login with a password has no groups.
-		appliesToUser := func(a operate.ACL) bool { return a.Principal == user || a.Principal == everyUser }
+		appliesToUser := func(a access.ACL) bool { return a.Principal == user || a.Principal == everyUser }
 		if g.isSuperUser(user) || !appliesToUser(deny) {
 			continue
 		}
@@ -45,12 +45,12 @@ func mayShareCaller(a, b string) bool {
 }
 
 // overrides reports whether a DENY forbids a part of what another ACL allows, if both apply to a client.
-func overrides(deny, allow operate.ACL) bool {
+func overrides(deny, allow access.ACL) bool {
 	sharesResource := deny.Type == allow.Type && (coversName(deny, allow.Name) || coversName(allow, deny.Name))
 	return !allow.Deny && sharesResource && sharesOperation(deny.Operation, allow.Operation) && mayShareAddress(deny.Host, allow.Host)
 }
 
-func coversName(a operate.ACL, name string) bool {
+func coversName(a access.ACL, name string) bool {
 	if a.Prefix {
 		return strings.HasPrefix(name, a.Name)
 	}

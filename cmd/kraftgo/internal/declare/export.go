@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -67,7 +69,7 @@ func (e *exporter) readTopics(ctx context.Context) error {
 		return err
 	}
 	replicas := e.replicaCounts(ctx, details)
-	growth, _ := timed(ctx, func(ctx context.Context) (operate.Growth, error) { return e.cluster.FindGrowth(ctx), nil })
+	growth, _ := timed(ctx, func(ctx context.Context) (moves.Growth, error) { return moves.FindGrowth(ctx, e.cluster), nil })
 	for _, t := range details {
 		if growth.Covers(replicas[t.Topic]) {
 			replicas[t.Topic] = 0 // a number would keep the topic from growing
@@ -200,7 +202,7 @@ func (e *exporter) readACLs(ctx context.Context) error {
 		return nil
 	}
 	// The ACLs of a principal belong together, for those who read the file.
-	slices.SortStableFunc(list, func(a, b operate.ACL) int { return strings.Compare(a.Principal, b.Principal) })
+	slices.SortStableFunc(list, func(a, b access.ACL) int { return strings.Compare(a.Principal, b.Principal) })
 	for _, a := range list {
 		if slices.Contains(resourceTypes, a.Type) {
 			e.state.acls = append(e.state.acls, acl{ACL: a})
@@ -212,7 +214,7 @@ func (e *exporter) readACLs(ctx context.Context) error {
 }
 
 func (e *exporter) readQuotas(ctx context.Context) error {
-	list, err := timed(ctx, e.cluster.Quotas)
+	list, err := timed(ctx, func(ctx context.Context) ([]access.Quotas, error) { return access.ListQuotas(ctx, e.cluster) })
 	for _, q := range list {
 		for _, key := range slices.Sorted(maps.Keys(q.Values)) {
 			if _, ok := quotaKindOf(key); !ok {

@@ -12,13 +12,15 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // guard decides which users and ACLs are never pruned.
 type guard struct {
 	caller  string // a principal; "": not known
-	acls    []operate.ACL
+	acls    []access.ACL
 	aclsErr error // nil, or that the brokers have no ACLs
 
 	rules            auth.Rules
@@ -68,9 +70,9 @@ func (p *planner) newGuard(ctx context.Context) (*guard, error) {
 	if !p.Prune {
 		return g, nil
 	}
-	mirrors, err := p.listMirrors(ctx)
-	if i := slices.IndexFunc(mirrors, func(m operate.Mirror) bool { return m.ACLs }); i >= 0 {
-		g.mirrorOfACLs = mirrors[i].Name
+	listed, err := p.listMirrors(ctx)
+	if i := slices.IndexFunc(listed, func(m mirrors.Mirror) bool { return m.ACLs }); i >= 0 {
+		g.mirrorOfACLs = listed[i].Name
 	}
 	return g, err
 }
@@ -122,7 +124,7 @@ func (g *guard) classify(want *State) {
 			g.describesCluster[a.Principal] = a.Principal != everyUser
 		}
 	}
-	g.isOpen = g.rules.AllowIfNoACL && !slices.ContainsFunc(g.acls, func(a operate.ACL) bool { return a.Type == auth.Cluster })
+	g.isOpen = g.rules.AllowIfNoACL && !slices.ContainsFunc(g.acls, func(a access.ACL) bool { return a.Type == auth.Cluster })
 	g.mayAnyoneAlter = g.aclsErr != nil || g.isUnenforced || g.isOpen || g.isAdministrator[everyUser]
 }
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/metadata"
 )
 
@@ -27,11 +27,11 @@ func (g *guard) lockouts(added, removed []acl) Problems {
 	if len(added)+len(removed) == 0 {
 		return nil
 	}
-	isRemoved := map[operate.ACL]bool{}
+	isRemoved := map[access.ACL]bool{}
 	for _, a := range removed {
 		isRemoved[a.ACL] = true
 	}
-	next := slices.DeleteFunc(slices.Clone(g.acls), func(a operate.ACL) bool { return isRemoved[a] })
+	next := slices.DeleteFunc(slices.Clone(g.acls), func(a access.ACL) bool { return isRemoved[a] })
 	for _, a := range added {
 		next = append(next, a.ACL)
 	}
@@ -72,10 +72,10 @@ func (g *guard) possibleCallers() []string {
 }
 
 // hostsOf returns an address for each host in the ACLs that apply to a principal, and "" for all others.
-func hostsOf(principal string, list []operate.ACL) []string {
+func hostsOf(principal string, list []access.ACL) []string {
 	hosts := map[string]bool{"": true}
 	for _, a := range list {
-		if a.Host == operate.AnyHost || a.Principal != principal && a.Principal != everyUser {
+		if a.Host == access.AnyHost || a.Principal != principal && a.Principal != everyUser {
 			continue
 		}
 		if network, err := netip.ParsePrefix(a.Host); err == nil {
@@ -106,13 +106,13 @@ func (g *guard) findLostRight(caller auth.Caller, before, after *metadata.Image,
 				}
 			}
 			return problemf(a.at, "these ACLs could lock this command out: %s would lose the operation %s on %s. %s, or make the change with 'kraftgo acl'",
-				caller.Principal, operate.CommandWord(op), a.ResourceText(), next), true
+				caller.Principal, access.CommandWord(op), a.ResourceText(), next), true
 		}
 	}
 	return Problem{}, false
 }
 
-func recordOf(a operate.ACL) *metadata.ACL {
+func recordOf(a access.ACL) *metadata.ACL {
 	out := &metadata.ACL{
 		ResourceType: int8(a.Type), ResourceName: a.Name, PatternType: metadata.PatternLiteral,
 		Principal: a.Principal, Host: a.Host, Operation: int8(a.Operation), Permission: auth.PermissionAllow,
@@ -127,7 +127,7 @@ func recordOf(a operate.ACL) *metadata.ACL {
 }
 
 // imageOf returns the metadata of a cluster that has only these ACLs, for the rules of package auth.
-func imageOf(list []operate.ACL) (*metadata.Image, error) {
+func imageOf(list []access.ACL) (*metadata.Image, error) {
 	records := make([]metadata.Record, len(list))
 	for i, a := range list {
 		records[i] = recordOf(a)

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin"
 )
 
@@ -50,7 +50,7 @@ func NewLoginCheck(servers []string, properties map[string]string) (LoginCheck, 
 	return func(ctx context.Context, user, password, mechanism string) (login Login, err error) {
 		credential := scram.Auth{User: user, Pass: password}
 		sasl := credential.AsSha512Mechanism()
-		if mechanism == operate.ScramSHA256 {
+		if mechanism == access.ScramSHA256 {
 			sasl = credential.AsSha256Mechanism()
 		}
 		first := int(preferred.Load())

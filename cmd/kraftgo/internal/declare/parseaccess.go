@@ -8,13 +8,13 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 )
 
 // This file reads users, ACLs and quotas.
 
-var bothMechanisms = []string{operate.ScramSHA256, operate.ScramSHA512}
+var bothMechanisms = []string{access.ScramSHA256, access.ScramSHA512}
 
 func (p *parser) parseUser(n *yaml.Node) {
 	name, fields := p.entry(n, "user", "passwordFile", "passwordVariable", "mechanisms", "iterations", "delete")
@@ -48,7 +48,7 @@ func (p *parser) parseUser(n *yaml.Node) {
 		}
 	}
 	iterations := func(n *yaml.Node) int32 {
-		return int32(p.count(n, "iterations", operate.MinIterations, operate.MaxIterations).n)
+		return int32(p.count(n, "iterations", access.MinIterations, access.MaxIterations).n)
 	}
 	if value := fields["iterations"]; value != nil && value.Kind == yaml.MappingNode {
 		for _, entry := range p.pairs(value, "iterations") {
@@ -98,8 +98,8 @@ func (p *parser) parseACL(n *yaml.Node) {
 	if who == "" || permission == "" || resource == "" {
 		return
 	}
-	a := operate.ACL{
-		Principal: p.name(fields[who], who), Deny: permission == "deny", Host: operate.AnyHost,
+	a := access.ACL{
+		Principal: p.name(fields[who], who), Deny: permission == "deny", Host: access.AnyHost,
 		Type: resourceTypes[slices.Index(resourceKeys, resource)], Name: p.name(fields[resource], resource),
 	}
 	if who == "user" {
@@ -139,7 +139,7 @@ func (p *parser) parseACL(n *yaml.Node) {
 
 // entityKeys are the keys that say which clients a quota is for.
 var entityKeys = []struct{ part, named, byDefault string }{
-	{operate.QuotaUser, "user", "defaultUser"}, {operate.QuotaClientID, "clientId", "defaultClientId"}, {operate.QuotaAddress, "address", "defaultAddress"},
+	{access.QuotaUser, "user", "defaultUser"}, {access.QuotaClientID, "clientId", "defaultClientId"}, {access.QuotaAddress, "address", "defaultAddress"},
 }
 
 func (p *parser) parseQuota(n *yaml.Node) {
@@ -154,8 +154,8 @@ func (p *parser) parseQuota(n *yaml.Node) {
 	if fields == nil {
 		return
 	}
-	q := quota{p.at(n), operate.Quotas{Entity: p.quotaEntity(fields), Values: map[string]float64{}}}
-	if _, hasAddress := q.Entity[operate.QuotaAddress]; len(q.Entity) == 0 || hasAddress && len(q.Entity) > 1 {
+	q := quota{p.at(n), access.Quotas{Entity: p.quotaEntity(fields), Values: map[string]float64{}}}
+	if _, hasAddress := q.Entity[access.QuotaAddress]; len(q.Entity) == 0 || hasAddress && len(q.Entity) > 1 {
 		p.fail(q.at, "for whom is this quota? Give user, clientId or both, or address; or defaultUser, defaultClientId or defaultAddress in their place")
 		return
 	}
@@ -181,8 +181,8 @@ func (p *parser) parseQuota(n *yaml.Node) {
 	}
 }
 
-func (p *parser) quotaEntity(fields map[string]*yaml.Node) operate.QuotaEntity {
-	out := operate.QuotaEntity{}
+func (p *parser) quotaEntity(fields map[string]*yaml.Node) access.QuotaEntity {
+	out := access.QuotaEntity{}
 	for _, k := range entityKeys {
 		switch n, isDefault := fields[k.named], p.isTrue(fields, k.byDefault); {
 		case n != nil && isDefault:

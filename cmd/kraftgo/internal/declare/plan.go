@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 )
@@ -38,7 +39,7 @@ type planner struct {
 
 	brokers []int32 // that are alive
 	// mirrors has the mirrors that still copy, once listMirrors has been called.
-	mirrors    []operate.Mirror
+	mirrors    []mirrors.Mirror
 	mirrorsErr error
 	hasMirrors bool
 }
@@ -93,11 +94,11 @@ func (p *planner) refuseFor(at Place, err error) {
 func (p *planner) prunes(section Section) bool { return p.Prune && p.want.has[section] }
 
 // listMirrors returns the mirrors that still copy. It asks the cluster only once.
-func (p *planner) listMirrors(ctx context.Context) ([]operate.Mirror, error) {
+func (p *planner) listMirrors(ctx context.Context) ([]mirrors.Mirror, error) {
 	if !p.hasMirrors {
-		all, err := timed(ctx, p.cluster.Mirrors)
-		p.hasMirrors, p.mirrors = true, slices.DeleteFunc(all, func(m operate.Mirror) bool { return m.State.IsWritable() })
-		if !errors.Is(err, operate.ErrNoMirrors) {
+		all, err := timed(ctx, func(ctx context.Context) ([]mirrors.Mirror, error) { return mirrors.List(ctx, p.cluster) })
+		p.hasMirrors, p.mirrors = true, slices.DeleteFunc(all, func(m mirrors.Mirror) bool { return m.State.IsWritable() })
+		if !errors.Is(err, mirrors.ErrNoMirrors) {
 			p.mirrorsErr = err
 		}
 	}

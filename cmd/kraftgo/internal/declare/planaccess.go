@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
@@ -45,7 +46,8 @@ func (p *planner) planAccess(ctx context.Context) error {
 	}
 	// Brokers cannot validate these changes without making them, so the right is checked here.
 	// Brokers before Kafka 2.8 lack the request.
-	if isRestricted, err := timed(ctx, p.cluster.IsRestricted); err == nil && isRestricted {
+	isRestricted, err := timed(ctx, func(ctx context.Context) (bool, error) { return access.IsRestricted(ctx, p.cluster) })
+	if err == nil && isRestricted {
 		p.refuseFor(p.plan.Changes[before].at, &operate.AdvisedError{Err: operate.WrapAnswer("change users and ACLs", kerr.ClusterAuthorizationFailed,
 			"this needs the operation alter on the cluster. A super user allows it with 'kraftgo acl grant USER alter cluster'")})
 	}
@@ -59,7 +61,7 @@ func (p *planner) planACLs(g *guard) {
 		}
 		return
 	}
-	exists, isWanted := map[operate.ACL]bool{}, map[operate.ACL]bool{}
+	exists, isWanted := map[access.ACL]bool{}, map[access.ACL]bool{}
 	for _, a := range g.acls {
 		exists[a] = true
 	}
@@ -104,7 +106,7 @@ func (g *guard) stepToAdd(a acl) step {
 }
 
 // chooseRemovals returns the ACLs to prune, and notes why others stay that the files lack.
-func (p *planner) chooseRemovals(g *guard, isWanted map[operate.ACL]bool) (removed []acl) {
+func (p *planner) chooseRemovals(g *guard, isWanted map[access.ACL]bool) (removed []acl) {
 	kept := map[string]int{} // by reason
 	for _, a := range g.acls {
 		if isWanted[a] || !slices.Contains(resourceTypes, a.Type) {
@@ -147,7 +149,7 @@ func (p *planner) refuseInheritedRights(g *guard) {
 		if c.step != createUsers || g.isSuperUser(user) {
 			continue
 		}
-		i := slices.IndexFunc(g.kept.acls, func(a operate.ACL) bool { return !a.Deny && (a.Principal == user || a.Principal == everyUser) })
+		i := slices.IndexFunc(g.kept.acls, func(a access.ACL) bool { return !a.Deny && (a.Principal == user || a.Principal == everyUser) })
 		if i >= 0 {
 			p.refuse(c.at, "the new user %s would get the ACL '%s', which the files lack and which is never pruned. List it in the files, or remove it with 'kraftgo acl revoke'", c.Name, g.kept.acls[i])
 		}
@@ -184,7 +186,7 @@ func (p *planner) checkDeny(a acl) {
 
 // noteNoEffect reports an ACL that brokers store, and never apply.
 func (p *planner) noteNoEffect(g *guard, a acl) {
-	for _, warning := range syntax.ACLWarnings(operate.ACLSettings{IgnoresGroups: g.lacksGroups, SuperUsers: g.rules.SuperUsers}, a.ACL) {
+	for _, warning := range syntax.ACLWarnings(access.ACLSettings{IgnoresGroups: g.lacksGroups, SuperUsers: g.rules.SuperUsers}, a.ACL) {
 		p.plan.Notes.addOnce(problemf(a.at, "%s", warning))
 	}
 }

@@ -8,13 +8,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
 )
 
 // entityID returns a text that differs for any two entities.
-func entityID(entity operate.QuotaEntity) string {
+func entityID(entity access.QuotaEntity) string {
 	var parts []string
 	for _, part := range slices.Sorted(maps.Keys(entity)) {
 		if name := entity[part]; name == nil {
@@ -30,7 +31,7 @@ func (p *planner) planQuotas(ctx context.Context) error {
 	if len(p.want.quotas) == 0 && !p.prunes(Quotas) {
 		return nil
 	}
-	existing, err := timed(ctx, p.cluster.Quotas)
+	existing, err := timed(ctx, func(ctx context.Context) ([]access.Quotas, error) { return access.ListQuotas(ctx, p.cluster) })
 	if err != nil {
 		return err
 	}
@@ -70,12 +71,12 @@ func (p *planner) planQuotas(ctx context.Context) error {
 	return p.pruneQuotas(ctx, existing, want)
 }
 
-func newQuotaChange(action string, s step, at Place, entity operate.QuotaEntity) *Change {
-	return &Change{Action: action, Kind: "quota", Name: entity.String(), at: at, step: s, quotas: operate.Quotas{Entity: entity, Values: map[string]float64{}}}
+func newQuotaChange(action string, s step, at Place, entity access.QuotaEntity) *Change {
+	return &Change{Action: action, Kind: "quota", Name: entity.String(), at: at, step: s, quotas: access.Quotas{Entity: entity, Values: map[string]float64{}}}
 }
 
 // pruneQuotas removes the existing quotas that are not in want, which has rates by entityID and key.
-func (p *planner) pruneQuotas(ctx context.Context, existing []operate.Quotas, want map[string]map[string]float64) error {
+func (p *planner) pruneQuotas(ctx context.Context, existing []access.Quotas, want map[string]map[string]float64) error {
 	var removals []*Change
 	for _, q := range existing {
 		c := newQuotaChange(actionDelete, removeQuotas, Place{}, q.Entity)
@@ -92,9 +93,9 @@ func (p *planner) pruneQuotas(ctx context.Context, existing []operate.Quotas, wa
 	if len(removals) == 0 {
 		return nil
 	}
-	mirrors, err := p.listMirrors(ctx)
-	if i := slices.IndexFunc(mirrors, func(m operate.Mirror) bool { return m.Quotas }); i >= 0 {
-		p.note(Place{}, "kept %s: the mirror %s copies quotas", plural.Count(len(removals), "quota"), mirrors[i].Name)
+	listed, err := p.listMirrors(ctx)
+	if i := slices.IndexFunc(listed, func(m mirrors.Mirror) bool { return m.Quotas }); i >= 0 {
+		p.note(Place{}, "kept %s: the mirror %s copies quotas", plural.Count(len(removals), "quota"), listed[i].Name)
 		return nil
 	}
 	for _, c := range removals {

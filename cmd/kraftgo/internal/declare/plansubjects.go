@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 	"github.com/kraftgo/kraftgo/cluster/schemas/compatibility"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
@@ -188,9 +189,9 @@ func (p *subjectPlanner) addChanges(ctx context.Context) error {
 	if len(p.changes) == 0 {
 		return nil
 	}
-	mirrors, _ := p.listMirrors(ctx) // a client that may not list them finds the mode READONLY
-	if i := slices.IndexFunc(mirrors, func(m operate.Mirror) bool { return m.Registry != "" }); i >= 0 {
-		p.note(p.changes[0].at, "the schema registry differs, and stays as it is: it follows its source until the mirror %s is cut over", mirrors[i].Name)
+	listed, _ := p.listMirrors(ctx) // a client that may not list them finds the mode READONLY
+	if i := slices.IndexFunc(listed, func(m mirrors.Mirror) bool { return m.Registry != "" }); i >= 0 {
+		p.note(p.changes[0].at, "the schema registry differs, and stays as it is: it follows its source until the mirror %s is cut over", listed[i].Name)
 		return nil
 	}
 	modes := p.writableSubjects(ctx)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
@@ -24,7 +25,7 @@ type storedUser struct {
 }
 
 // planUsers plans passwords. g may be nil if users are not pruned.
-func (p *planner) planUsers(ctx context.Context, g *guard, existing []operate.User) error {
+func (p *planner) planUsers(ctx context.Context, g *guard, existing []access.User) error {
 	have := map[string]storedUser{}
 	for _, u := range existing {
 		have[u.Name] = storedUser{map[string]int32{}, map[string]Login{}}
@@ -164,8 +165,8 @@ func (p *planner) planCredentials(u user, stored storedUser, mechanisms []string
 	}
 	c.Details = []string{"new password for " + strings.Join(mechanisms, " and ")}
 	for _, mechanism := range mechanisms {
-		iterations := cmp.Or(u.iterations[mechanism], stored.iterations[mechanism], operate.MinIterations)
-		c.credentials = append(c.credentials, operate.Credential{Mechanism: mechanism, Iterations: iterations})
+		iterations := cmp.Or(u.iterations[mechanism], stored.iterations[mechanism], access.MinIterations)
+		c.credentials = append(c.credentials, access.Credential{Mechanism: mechanism, Iterations: iterations})
 	}
 	p.add(c)
 }
@@ -173,7 +174,7 @@ func (p *planner) planCredentials(u user, stored storedUser, mechanisms []string
 func (p *planner) planRemoval(at Place, name string, mechanisms []string) {
 	c := &Change{Action: actionDelete, Kind: "user", Name: name, Details: []string{"password for " + strings.Join(mechanisms, " and ")}, at: at, step: removePasswords}
 	for _, mechanism := range mechanisms {
-		c.credentials = append(c.credentials, operate.Credential{Mechanism: mechanism})
+		c.credentials = append(c.credentials, access.Credential{Mechanism: mechanism})
 	}
 	p.add(c)
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 )
 
 // This file has the request of each step.
@@ -140,7 +142,7 @@ func (c *Client) alterQuotas(ctx context.Context, batch []*Change, validateOnly 
 	}
 	answers := map[string]error{}
 	for _, e := range response.Entries {
-		entity := operate.QuotaEntity{}
+		entity := access.QuotaEntity{}
 		for _, part := range e.Entity {
 			entity[part.Type] = part.Name
 		}
@@ -155,7 +157,7 @@ func (c *Client) deleteTopics(ctx context.Context, batch []*Change, validateOnly
 		names = append(names, change.Name)
 	}
 	if validateOnly {
-		refusals, err := c.cluster.DeletionRefusals(ctx, names...)
+		refusals, err := health.DeletionRefusals(ctx, c.cluster, names...)
 		results := make([]error, len(names))
 		for i, name := range names {
 			results[i] = refusals[name]
@@ -172,14 +174,14 @@ func (c *Client) deleteTopics(ctx context.Context, batch []*Change, validateOnly
 }
 
 func (c *Client) alterACLs(ctx context.Context, batch []*Change) error {
-	var list []operate.ACL
+	var list []access.ACL
 	for _, change := range batch {
 		list = append(list, change.acl)
 	}
 	if batch[0].Action == actionCreate {
-		return c.cluster.AddACLs(ctx, list...)
+		return access.AddACLs(ctx, c.cluster, list...)
 	}
-	_, err := c.cluster.RemoveACLs(ctx, list...)
+	_, err := access.RemoveACLs(ctx, c.cluster, list...)
 	return err
 }
 
@@ -188,18 +190,18 @@ func (c *Client) alterACLs(ctx context.Context, batch []*Change) error {
 func (c *Client) alterUsers(ctx context.Context, batch []*Change) []error {
 	results := make([]error, len(batch))
 	for round := 0; ; round++ {
-		var changes []operate.PasswordChange
+		var changes []access.PasswordChange
 		var indexes []int // of their users in batch
 		for i, change := range batch {
 			if round < len(change.credentials) && results[i] == nil {
-				changes = append(changes, operate.PasswordChange{User: change.Name, Password: change.password, Credential: change.credentials[round], IsRemoval: change.step == removePasswords})
+				changes = append(changes, access.PasswordChange{User: change.Name, Password: change.password, Credential: change.credentials[round], IsRemoval: change.step == removePasswords})
 				indexes = append(indexes, i)
 			}
 		}
 		if len(changes) == 0 {
 			return results
 		}
-		for i, err := range c.cluster.ChangePasswords(ctx, changes...) {
+		for i, err := range access.ChangePasswords(ctx, c.cluster, changes...) {
 			results[indexes[i]] = err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 )
 
 var modelUsers = []string{"ops", "ann", "bob", "kraftgo-metrics", "kraftgo-mirror-a"}
@@ -36,7 +36,7 @@ func randomFile(r *rand.Rand) string {
 // accessModel is the users and ACLs of a cluster.
 type accessModel struct {
 	users []string
-	acls  []operate.ACL
+	acls  []access.ACL
 }
 
 func modelOf(s *State) (m accessModel) {
@@ -57,7 +57,7 @@ func (m accessModel) after(c *Change) accessModel {
 	case "create acl":
 		m.acls = append(m.acls, c.acl)
 	case "delete acl":
-		m.acls = slices.DeleteFunc(m.acls, func(a operate.ACL) bool { return a == c.acl })
+		m.acls = slices.DeleteFunc(m.acls, func(a access.ACL) bool { return a == c.acl })
 	case "create user":
 		m.users = append(m.users, c.Name)
 	case "delete user":
@@ -104,9 +104,9 @@ func (m accessModel) judge(t *testing.T, rules auth.Rules) func(attempt) auth.De
 }
 
 func (m accessModel) plan(t *testing.T, g guard, want *State) *Plan {
-	var existing []operate.User
+	var existing []access.User
 	for _, name := range m.users {
-		existing = append(existing, operate.User{Name: name, Credentials: []operate.Credential{{Mechanism: operate.ScramSHA256, Iterations: 4096}}})
+		existing = append(existing, access.User{Name: name, Credentials: []access.Credential{{Mechanism: access.ScramSHA256, Iterations: 4096}}})
 	}
 	for i := range want.users {
 		want.users[i].password = "a-long-test-password"
@@ -169,7 +169,7 @@ func checkRun(t *testing.T, r *rand.Rand, g guard, state accessModel, want *Stat
 			}
 		}
 	}
-	if slices.ContainsFunc(files.acls, func(a operate.ACL) bool { return !slices.Contains(end.acls, a) }) {
+	if slices.ContainsFunc(files.acls, func(a access.ACL) bool { return !slices.Contains(end.acls, a) }) {
 		return "the run has not made all ACLs of the files"
 	}
 	if again := end.plan(t, g, want); len(again.Changes) > 0 {

@@ -2,6 +2,7 @@ package declare
 
 import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/subjects"
 )
 
@@ -88,12 +89,12 @@ type user struct {
 
 type acl struct {
 	at Place
-	operate.ACL
+	access.ACL
 }
 
 type quota struct {
 	at Place
-	operate.Quotas
+	access.Quotas
 }
 
 type subject struct {

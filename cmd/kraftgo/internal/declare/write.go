@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
@@ -159,7 +159,7 @@ func newUserEntry(u user) userEntry {
 		switch n := u.iterations[mechanism]; {
 		case n != u.iterations[u.mechanisms[0]]:
 			out.Iterations = u.iterations
-		case n > operate.MinIterations:
+		case n > access.MinIterations:
 			out.Iterations = n
 		}
 	}
@@ -167,8 +167,8 @@ func newUserEntry(u user) userEntry {
 }
 
 // byAllButOperation groups the ACLs that differ only in their operation.
-func byAllButOperation(list []acl) (groups [][]operate.ACL) {
-	index := map[operate.ACL]int{}
+func byAllButOperation(list []acl) (groups [][]access.ACL) {
+	index := map[access.ACL]int{}
 	for _, a := range list {
 		key := a.ACL
 		key.Operation = 0
@@ -180,7 +180,7 @@ func byAllButOperation(list []acl) (groups [][]operate.ACL) {
 	return groups
 }
 
-func newACLEntry(list []operate.ACL) (out aclEntry) {
+func newACLEntry(list []access.ACL) (out aclEntry) {
 	a := list[0]
 	if short := strings.TrimPrefix(a.Principal, "User:"); short != "" && syntax.PrincipalOf(short) == a.Principal {
 		out.User = name(short)
@@ -192,7 +192,7 @@ func newACLEntry(list []operate.ACL) (out aclEntry) {
 		operations = &out.Deny
 	}
 	for _, each := range list {
-		*operations = append(*operations, operate.CommandWord(each.Operation))
+		*operations = append(*operations, access.CommandWord(each.Operation))
 	}
 	resource := name(a.Name)
 	if a.Prefix {
@@ -208,7 +208,7 @@ func newACLEntry(list []operate.ACL) (out aclEntry) {
 	default:
 		out.Cluster = true
 	}
-	if a.Host != operate.AnyHost {
+	if a.Host != access.AnyHost {
 		out.Host = name(a.Host)
 	}
 	return out
@@ -219,9 +219,9 @@ func newQuotaEntry(q quota) (out quotaEntry) {
 		text, ok := q.Entity[key]
 		return (*name)(text), ok && text == nil
 	}
-	out.User, out.DefaultUser = part(operate.QuotaUser)
-	out.ClientID, out.DefaultClientID = part(operate.QuotaClientID)
-	out.Address, out.DefaultAddress = part(operate.QuotaAddress)
+	out.User, out.DefaultUser = part(access.QuotaUser)
+	out.ClientID, out.DefaultClientID = part(access.QuotaClientID)
+	out.Address, out.DefaultAddress = part(access.QuotaAddress)
 	rates := map[string]*literal{"produce": &out.Produce, "fetch": &out.Fetch, "requests": &out.Requests, "topicChanges": &out.TopicChanges, "connections": &out.Connections}
 	for _, k := range syntax.QuotaKinds {
 		if value, ok := q.Values[k.Key]; ok {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -29,7 +29,7 @@ func FuzzNamesSurvive(f *testing.F) {
 		if name == "" {
 			return
 		}
-		literal := operate.ACL{Principal: "User:" + name, Operation: auth.Read, Type: auth.Group, Name: name, Host: operate.AnyHost}
+		literal := access.ACL{Principal: "User:" + name, Operation: auth.Read, Type: auth.Group, Name: name, Host: access.AnyHost}
 		prefixed := literal
 		prefixed.Prefix = true
 		text := yamlOf(t, &State{

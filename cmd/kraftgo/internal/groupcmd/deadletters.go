@@ -12,6 +12,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -85,7 +86,7 @@ func resendCommand() *cli.Command {
 }
 
 // readLetterQuery returns the group, and what letterFlags say.
-func readLetterQuery(c *cli.Context) (group string, q operate.DeadLetterQuery, err error) {
+func readLetterQuery(c *cli.Context) (group string, q queues.DeadLetterQuery, err error) {
 	groups, err := cmdline.ReadNames(c, "group", 1, 1)
 	if err = cmp.Or(err, output.CheckFormat(c)); err != nil {
 		return "", q, err
@@ -125,7 +126,7 @@ func readLetterQuery(c *cli.Context) (group string, q operate.DeadLetterQuery, e
 
 // listedLetter is a dead letter with its record, as 'kraftgo consume --format json' prints that.
 type listedLetter struct {
-	operate.DeadLetter
+	queues.DeadLetter
 	Content json.RawMessage `json:"record,omitempty"`
 
 	key, value string // for the table
@@ -135,8 +136,8 @@ type listedLetter struct {
 const maxCellBytes = 40
 
 // findDeadLetters looks up the letters of a group, and keeps their topic for the advice after a denial.
-func findDeadLetters(c *cli.Context, s *connection.Session, group string, query operate.DeadLetterQuery) (operate.DeadLetters, error) {
-	letters, err := s.Cluster.FindDeadLetters(s.Ctx, group, query)
+func findDeadLetters(c *cli.Context, s *connection.Session, group string, query queues.DeadLetterQuery) (queues.DeadLetters, error) {
+	letters, err := queues.FindDeadLetters(s.Ctx, s.Cluster, group, query)
 	c.App.Metadata[rights.DeadLetterTopic] = letters.Topic
 	return letters, err
 }
@@ -161,7 +162,7 @@ func groupDeadLetters(c *cli.Context) error {
 		}
 		s.StopNotice()
 		list := []listedLetter{}
-		err = s.Cluster.EachDeadRecord(c.Context, letters, nil, func(l operate.DeadLetter) bool {
+		err = queues.EachDeadRecord(c.Context, s.Cluster, letters, nil, func(l queues.DeadLetter) bool {
 			row := listedLetter{DeadLetter: l}
 			if l.Record != nil && c.String("format") == "json" {
 				row.Content = asJSON(nil, l.Record)
@@ -203,7 +204,7 @@ func groupDeadLetters(c *cli.Context) error {
 	})
 }
 
-func noteUnsendable(c *cli.Context, l operate.DeadLetter) {
+func noteUnsendable(c *cli.Context, l queues.DeadLetter) {
 	if l.Unsendable != "" {
 		output.PrintNote(c, "not sendable: %s", l.NotSendable())
 	}
@@ -211,12 +212,12 @@ func noteUnsendable(c *cli.Context, l operate.DeadLetter) {
 
 // resendReport is the result of 'kraftgo group resend'.
 type resendReport struct {
-	operate.ResendResult
-	Topic             string               `json:"topic"`  // of --to-topic
-	Topics            []string             `json:"topics"` // that get records
-	DryRun            bool                 `json:"dryRun"`
-	Warnings          []string             `json:"warnings"`
-	UnsendableLetters []operate.DeadLetter `json:"unsendableLetters"`
+	queues.ResendResult
+	Topic             string              `json:"topic"`  // of --to-topic
+	Topics            []string            `json:"topics"` // that get records
+	DryRun            bool                `json:"dryRun"`
+	Warnings          []string            `json:"warnings"`
+	UnsendableLetters []queues.DeadLetter `json:"unsendableLetters"`
 }
 
 func groupResend(c *cli.Context) error {
@@ -224,7 +225,7 @@ func groupResend(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	report := resendReport{Topic: c.String("to-topic"), Topics: []string{}, DryRun: !c.Bool("yes"), Warnings: []string{}, UnsendableLetters: []operate.DeadLetter{}}
+	report := resendReport{Topic: c.String("to-topic"), Topics: []string{}, DryRun: !c.Bool("yes"), Warnings: []string{}, UnsendableLetters: []queues.DeadLetter{}}
 	if c.IsSet("to-topic") && report.Topic == "" {
 		return errors.New("--to-topic is empty. Without it, each record returns to its own topic")
 	}
@@ -249,17 +250,17 @@ func groupResend(c *cli.Context) error {
 		if letters.Pending != "" {
 			warn(letters.Pending)
 		}
-		resend := operate.Resend{Target: report.Topic, IsDryRun: report.DryRun, IsAgain: c.Bool("again"), Partitioner: partitioner, OnWarning: warn}
-		resend.OnTarget = func(topic string) operate.KeyPlacer {
+		resend := queues.Resend{Target: report.Topic, IsDryRun: report.DryRun, IsAgain: c.Bool("again"), Partitioner: partitioner, OnWarning: warn}
+		resend.OnTarget = func(topic string) queues.KeyPlacer {
 			report.Topics = append(report.Topics, topic)
 			return &analysis.KeyPlacer{Ctx: c.Context, Client: s.Client, Topic: topic, Note: func(text string) { output.PrintNote(c, "note: %s", text) }}
 		}
-		resend.OnLetter = func(l operate.DeadLetter) {
+		resend.OnLetter = func(l queues.DeadLetter) {
 			if noteUnsendable(c, l); l.Unsendable != "" {
 				report.UnsendableLetters = append(report.UnsendableLetters, l)
 			}
 		}
-		report.ResendResult, err = s.Cluster.ResendDeadLetters(c.Context, letters, resend)
+		report.ResendResult, err = queues.ResendDeadLetters(c.Context, s.Cluster, letters, resend)
 		if err != nil {
 			if !report.DryRun && report.Sent > 0 {
 				output.PrintNote(c, "at least %s reached %s", plural.Count(report.Sent, "record"), operate.FormatNames(report.Topics))

@@ -7,22 +7,23 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // deleteOffsets is 'kraftgo group delete' with --topic.
-func deleteOffsets(c *cli.Context, groups []string) error {
+func deleteOffsets(c *cli.Context, names []string) error {
 	choices, err := cmdline.ReadTopicChoices(c)
 	if err != nil {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
 		var errs []error
-		for _, group := range groups {
+		for _, group := range names {
 			for _, choice := range choices {
-				if err := s.Cluster.DeleteOffsets(s.Ctx, group, choice.Topic, choice.Partitions...); err != nil {
+				if err := groups.DeleteOffsets(s.Ctx, s.Cluster, group, choice.Topic, choice.Partitions...); err != nil {
 					errs = append(errs, err)
 					continue
 				}

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -90,7 +91,7 @@ func groupList(c *cli.Context) error {
 		return err
 	}
 	return connection.WithReading(c, func(s *connection.Session) error {
-		groups, listErr := s.Cluster.Groups(s.Ctx)
+		groups, listErr := groups.List(s.Ctx, s.Cluster)
 		if listErr != nil && len(groups) == 0 {
 			return listErr
 		}
@@ -130,27 +131,27 @@ func groupDescribe(c *cli.Context) error {
 		return err
 	}
 	return connection.WithReading(c, func(s *connection.Session) error {
-		describe := s.Cluster.DescribeGroups
+		describe := groups.DescribeMany
 		if all {
-			describe = func(ctx context.Context, _ ...string) ([]operate.GroupDescription, error) {
-				return s.Cluster.DescribeAllGroups(ctx)
+			describe = func(ctx context.Context, cluster *operate.Client, _ ...string) ([]groups.GroupDescription, error) {
+				return groups.DescribeAll(ctx, cluster)
 			}
 		}
-		out, err := describe(s.Ctx, names...)
+		out, err := describe(s.Ctx, s.Cluster, names...)
 		if err != nil {
 			return err
 		}
-		hasAge := func(g operate.GroupDescription) bool { return withLag || g.Type == operate.ShareGroup }
+		hasAge := func(g groups.GroupDescription) bool { return withLag || g.Type == groups.ShareGroup }
 		// The copies share their Offsets with out.
-		aged := slices.DeleteFunc(slices.Clone(out), func(g operate.GroupDescription) bool { return !hasAge(g) })
-		if err := s.Cluster.AddBehindMillis(s.Ctx, aged); err != nil {
+		aged := slices.DeleteFunc(slices.Clone(out), func(g groups.GroupDescription) bool { return !hasAge(g) })
+		if err := groups.AddBehindMillis(s.Ctx, s.Cluster, aged); err != nil {
 			return err
 		}
 		var gaps lagGaps
 		for _, g := range out {
 			gaps.add(g.Group, g.Lag(), hasAge(g))
 		}
-		if slices.ContainsFunc(out, func(g operate.GroupDescription) bool { return len(g.Offsets) == 0 }) {
+		if slices.ContainsFunc(out, func(g groups.GroupDescription) bool { return len(g.Offsets) == 0 }) {
 			rights.WarnOfHiddenItems(c, s, "describe topic TOPIC")
 		}
 		s.StopNotice()
@@ -173,21 +174,21 @@ func groupDescribe(c *cli.Context) error {
 
 // printTotalLag prints how many records all groups together have not read, and how far the slowest
 // one is behind.
-func printTotalLag(t *output.Table, groups []operate.GroupDescription) {
-	var all operate.GroupDescription
-	for _, g := range groups {
+func printTotalLag(t *output.Table, listed []groups.GroupDescription) {
+	var all groups.GroupDescription
+	for _, g := range listed {
 		all.Offsets = append(all.Offsets, g.Offsets...)
 	}
 	t.StartTable()
 	t.AddRow("GROUPS", "LAG", "BEHIND")
 	records, behind := lagCells(all.Lag())
-	t.AddRow(len(groups), records, behind)
+	t.AddRow(len(listed), records, behind)
 }
 
 // printGroups prints groups. If withLag is true, it also prints how far each group is behind, in
 // total and in each partition.
-func printGroups(t *output.Table, groups []operate.GroupDescription, withLag bool) {
-	for i, g := range groups {
+func printGroups(t *output.Table, listed []groups.GroupDescription, withLag bool) {
+	for i, g := range listed {
 		if i > 0 {
 			t.StartTable()
 		}
@@ -199,7 +200,7 @@ func printGroups(t *output.Table, groups []operate.GroupDescription, withLag boo
 		}
 		t.AddRow("assignor", g.Assignor)
 		t.AddRow("coordinator", g.Coordinator)
-		if g.Type == operate.ShareGroup {
+		if g.Type == groups.ShareGroup {
 			printShareTotals(t, g)
 		} else if withLag && len(g.Offsets) > 0 {
 			records, behind := lagCells(g.Lag())
@@ -209,7 +210,7 @@ func printGroups(t *output.Table, groups []operate.GroupDescription, withLag boo
 		t.StartTable()
 		printMembers(t, g)
 		t.StartTable()
-		if g.Type == operate.ShareGroup {
+		if g.Type == groups.ShareGroup {
 			printSharePartitions(t, g)
 			continue
 		}
@@ -229,7 +230,7 @@ func printGroups(t *output.Table, groups []operate.GroupDescription, withLag boo
 }
 
 func groupDelete(c *cli.Context) error {
-	groups, err := cmdline.ReadNames(c, "group", 1, 0)
+	names, err := cmdline.ReadNames(c, "group", 1, 0)
 	if err != nil {
 		return err
 	}
@@ -238,15 +239,15 @@ func groupDelete(c *cli.Context) error {
 	}
 	connection.NoteDefaultProfile(c)
 	if c.IsSet("topic") {
-		return deleteOffsets(c, groups)
+		return deleteOffsets(c, names)
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		refusals, err := s.Cluster.DeleteGroups(s.Ctx, groups...)
+		refusals, err := groups.Delete(s.Ctx, s.Cluster, names...)
 		if err != nil {
 			return err
 		}
 		var errs []error
-		for _, name := range groups {
+		for _, name := range names {
 			if err := refusals[name]; err != nil {
 				errs = append(errs, err)
 				continue

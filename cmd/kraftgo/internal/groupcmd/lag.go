@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -19,17 +20,17 @@ import (
 
 // groupWithLag is a group with its lag. GroupLag is nil if the lag is not known.
 type groupWithLag struct {
-	operate.Group
-	*operate.GroupLag
+	groups.Group
+	*groups.GroupLag
 }
 
 // printLags prints groups with their lags, those that are furthest behind first.
-func printLags(c *cli.Context, s *connection.Session, groups []operate.Group) error {
-	lags, errs := s.Cluster.Lags(s.Ctx, groups...)
+func printLags(c *cli.Context, s *connection.Session, listed []groups.Group) error {
+	lags, errs := groups.Lags(s.Ctx, s.Cluster, listed...)
 	s.StopNotice()
 	out := []groupWithLag{}
 	var gaps lagGaps
-	for _, g := range groups {
+	for _, g := range listed {
 		l := groupWithLag{Group: g}
 		if lag, ok := lags[g.Group]; ok {
 			l.GroupLag = &lag
@@ -44,7 +45,7 @@ func printLags(c *cli.Context, s *connection.Session, groups []operate.Group) er
 	})
 	err := output.PrintData(c, out, func(t *output.Table) {
 		heads := []any{"GROUP", "TYPE", "STATE", "MEMBERS", "LAG", "BEHIND"}
-		if slices.ContainsFunc(groups, func(g operate.Group) bool { return g.Type == operate.ShareGroup }) {
+		if slices.ContainsFunc(listed, func(g groups.Group) bool { return g.Type == groups.ShareGroup }) {
 			heads = append(heads, shareHeads...)
 		}
 		t.AddRow(heads...)
@@ -62,7 +63,7 @@ func printLags(c *cli.Context, s *connection.Session, groups []operate.Group) er
 }
 
 // lagCells returns the cells LAG and BEHIND. A figure that lacks some partitions is never a bare number.
-func lagCells(lag operate.GroupLag) (records, behind string) {
+func lagCells(lag groups.GroupLag) (records, behind string) {
 	if lag.HasNoOffsets {
 		return "", ""
 	}
@@ -80,7 +81,7 @@ func lagCells(lag operate.GroupLag) (records, behind string) {
 }
 
 // partitionLagCell returns the cell LAG of a partition.
-func partitionLagCell(p operate.GroupPartition) string {
+func partitionLagCell(p groups.GroupPartition) string {
 	if p.Uncommitted > 0 {
 		return fmt.Sprint("0..", p.Uncommitted)
 	}
@@ -103,7 +104,7 @@ type lagGaps struct {
 }
 
 // add notes a group if its lag is not whole. The parameter withAge says that the age was looked up.
-func (g *lagGaps) add(group string, lag operate.GroupLag, withAge bool) {
+func (g *lagGaps) add(group string, lag groups.GroupLag, withAge bool) {
 	name := escape.Name(group)
 	if lag.Deleted > 0 {
 		g.overtaken = append(g.overtaken, fmt.Sprintf("%s (%s)", name, plural.Count(int(lag.Deleted), "offset")))
@@ -120,7 +121,7 @@ func (g *lagGaps) add(group string, lag operate.GroupLag, withAge bool) {
 
 // addUnread notes a group whose offsets could not be read.
 func (g *lagGaps) addUnread(group string, err error) {
-	lag := operate.GroupLag{IsPartial: true}
+	lag := groups.GroupLag{IsPartial: true}
 	if !rights.IsMissing(err) {
 		lag.Failure = err.Error()
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 )
 
@@ -16,14 +16,14 @@ import (
 func TestBehindOfPartitions(t *testing.T) {
 	t.Parallel()
 	behind := (90 * time.Minute).Milliseconds()
-	group := operate.GroupDescription{Group: "g", Offsets: []operate.GroupPartition{
+	group := groups.GroupDescription{Group: "g", Offsets: []groups.GroupPartition{
 		{Topic: "t", Partition: 0, Committed: new(int64(3)), End: new(int64(9)), Lag: new(int64(6)), Owner: "m", BehindMillis: &behind},
 		{Topic: "t", Partition: 1, Committed: new(int64(9)), End: new(int64(9)), Lag: new(int64(0)), Owner: "m", BehindMillis: new(int64)},
 		{Topic: "t", Partition: 2, End: new(int64(9))},
 	}}
 	var out strings.Builder
 	table := output.NewTable(cli.NewContext(&cli.App{Writer: &out}, nil, nil))
-	printGroups(table, []operate.GroupDescription{group}, true)
+	printGroups(table, []groups.GroupDescription{group}, true)
 	if err := table.Flush(); err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -39,12 +41,12 @@ func groupKick(c *cli.Context) error {
 	}
 	connection.NoteDefaultProfile(c)
 	return connection.WithSession(c, func(s *connection.Session) error {
-		members, err := s.Cluster.FindMembers(s.Ctx, group, names...)
+		members, err := groups.FindMembers(s.Ctx, s.Cluster, group, names...)
 		verb := "would remove"
 		if err == nil && !c.Bool("dry-run") {
-			verb, err = "removed", s.Cluster.Kick(s.Ctx, group, members)
+			verb, err = "removed", groups.Kick(s.Ctx, s.Cluster, group, members)
 		} else if len(members) > 0 {
-			err = s.Cluster.CheckAuthorized(s.Ctx, auth.Read, auth.Group, group)
+			err = access.CheckAuthorized(s.Ctx, s.Cluster, auth.Read, auth.Group, group)
 		}
 		if err != nil {
 			return err
@@ -61,19 +63,19 @@ func groupKick(c *cli.Context) error {
 
 // printMembers prints the members of a group. For a consumer group (KIP-848) it adds what each is to
 // get, and who holds up a rebalance.
-func printMembers(t *output.Table, g operate.GroupDescription) {
-	if g.Type == operate.StreamsGroup {
+func printMembers(t *output.Table, g groups.GroupDescription) {
+	if g.Type == groups.StreamsGroup {
 		printStreamsMembers(t, g)
 		return
 	}
 	heads := []any{"MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT"}
-	if g.Type == operate.ConsumerGroup {
+	if g.Type == groups.ConsumerGroup {
 		heads = append(heads, "TARGET", "PROTOCOL", "PROGRESS")
 	}
 	t.AddRow(heads...)
 	for _, m := range g.Members {
 		row := []any{m.Member, m.Instance, m.Client, m.Host, formatAssignment(m.Assignment)}
-		if g.Type == operate.ConsumerGroup {
+		if g.Type == groups.ConsumerGroup {
 			row = append(row, formatAssignment(m.Target), m.Protocol, m.Progress)
 		}
 		t.AddRow(row...)
@@ -81,11 +83,11 @@ func printMembers(t *output.Table, g operate.GroupDescription) {
 }
 
 // printStreamsMembers prints the members of a streams group with their tasks.
-func printStreamsMembers(t *output.Table, g operate.GroupDescription) {
+func printStreamsMembers(t *output.Table, g groups.GroupDescription) {
 	t.AddRow("MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT", "ACTIVE", "STANDBY", "WARM-UP", "COPY-LAG", "PROGRESS")
 	for _, m := range g.Members {
 		t.AddRow(m.Member, m.Instance, m.Client, m.Host, formatAssignment(m.Assignment),
-			operate.FormatTasks(m.Tasks.Active), operate.FormatTasks(m.Tasks.Standby), operate.FormatTasks(m.Tasks.Warmup), output.NumberText(m.Tasks.Lag), m.Progress)
+			groups.FormatTasks(m.Tasks.Active), groups.FormatTasks(m.Tasks.Standby), groups.FormatTasks(m.Tasks.Warmup), output.NumberText(m.Tasks.Lag), m.Progress)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -28,12 +29,12 @@ import (
 
 // groupExport prints the committed offsets of groups as such a file.
 func groupExport(c *cli.Context) error {
-	groups, err := cmdline.ReadNames(c, "group", 1, 0)
+	names, err := cmdline.ReadNames(c, "group", 1, 0)
 	if err != nil {
 		return err
 	}
 	return connection.WithReading(c, func(s *connection.Session) error {
-		all, err := s.Cluster.DescribeGroups(s.Ctx, groups...)
+		all, err := groups.DescribeMany(s.Ctx, s.Cluster, names...)
 		if err != nil {
 			return err
 		}
@@ -45,7 +46,7 @@ func groupExport(c *cli.Context) error {
 					continue
 				}
 				line := []string{o.Topic, strconv.Itoa(int(o.Partition)), strconv.FormatInt(*o.Committed, 10)}
-				if len(groups) > 1 {
+				if len(names) > 1 {
 					line = slices.Insert(line, 0, escape.Cell(g.Group))
 				}
 				if err := w.Write(line); err != nil {

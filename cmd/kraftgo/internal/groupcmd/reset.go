@@ -12,6 +12,9 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -24,7 +27,7 @@ import (
 var resetSources = []string{"to", "shift", "from-group", "from-file"}
 
 func groupReset(c *cli.Context) error {
-	groups, err := cmdline.ReadNames(c, "group", 1, 1)
+	names, err := cmdline.ReadNames(c, "group", 1, 1)
 	if err != nil {
 		return err
 	}
@@ -35,29 +38,29 @@ func groupReset(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	reset, err := readReset(c, groups[0], choices)
+	reset, err := readReset(c, names[0], choices)
 	if err != nil {
 		return err
 	}
 	connection.NoteDefaultProfile(c)
 	return connection.WithSession(c, func(s *connection.Session) error {
-		apply, oldHead := s.Cluster.ResetOffsets, "COMMITTED"
+		apply, oldHead := groups.ResetOffsets, "COMMITTED"
 		if c.Bool("share") {
-			if _, err := s.Cluster.CheckShareGroup(s.Ctx, groups[0]); err != nil {
+			if _, err := groups.CheckShareGroup(s.Ctx, s.Cluster, names[0]); err != nil {
 				return err
 			}
 		}
-		isShare := c.Bool("share") || s.Cluster.IsShareGroup(s.Ctx, groups[0])
+		isShare := c.Bool("share") || groups.IsShareGroup(s.Ctx, s.Cluster, names[0])
 		if isShare {
-			apply, oldHead = s.Cluster.ResetShareOffsets, "START"
+			apply, oldHead = groups.ResetShareOffsets, "START"
 		}
-		plan, err := planReset(s, groups[0], reset, choices)
+		plan, err := planReset(s, names[0], reset, choices)
 		if err != nil {
 			return err
 		}
 		changes := plan.Changes
-		if noteNewGroup(c, s, groups[0], changes); isShare {
-			noteShareReset(c, s, groups[0], changes)
+		if noteNewGroup(c, s, names[0], changes); isShare {
+			noteShareReset(c, s, names[0], changes)
 		}
 		for _, m := range changes {
 			if m.Outside != nil {
@@ -68,7 +71,7 @@ func groupReset(c *cli.Context) error {
 			output.PrintNote(c, "note: %s", unchanged)
 		}
 		if c.Bool("execute") {
-			if err := apply(s.Ctx, groups[0], changes); err != nil {
+			if err := apply(s.Ctx, s.Cluster, names[0], changes); err != nil {
 				return err
 			}
 		}
@@ -79,12 +82,12 @@ func groupReset(c *cli.Context) error {
 			}
 		})
 		if c.Bool("execute") {
-			output.PrintNote(c, "reset the offsets of group %s in %s", escape.Name(groups[0]), plural.Count(len(changes), "partition"))
+			output.PrintNote(c, "reset the offsets of group %s in %s", escape.Name(names[0]), plural.Count(len(changes), "partition"))
 		}
 		if err != nil || c.Bool("execute") {
 			return err
 		}
-		if err := checkReset(s, groups[0], changes); err != nil {
+		if err := checkReset(s, names[0], changes); err != nil {
 			return err
 		}
 		fmt.Fprintln(c.App.ErrWriter, "nothing was changed; --yes sets the new offsets")
@@ -93,24 +96,24 @@ func groupReset(c *cli.Context) error {
 }
 
 // checkReset returns the error with which a reset would be refused now, or nil.
-func checkReset(s *connection.Session, group string, changes []operate.OffsetChange) error {
+func checkReset(s *connection.Session, group string, changes []groups.OffsetChange) error {
 	var topics []string
 	for _, m := range changes {
 		topics = append(topics, m.Topic)
 	}
-	return cmp.Or(s.Cluster.CheckReset(s.Ctx, group),
-		s.Cluster.CheckAuthorized(s.Ctx, auth.Read, auth.Group, group), s.Cluster.CheckAuthorized(s.Ctx, auth.Read, auth.Topic, slices.Compact(topics)...))
+	return cmp.Or(groups.CheckReset(s.Ctx, s.Cluster, group),
+		access.CheckAuthorized(s.Ctx, s.Cluster, auth.Read, auth.Group, group), access.CheckAuthorized(s.Ctx, s.Cluster, auth.Read, auth.Topic, slices.Compact(topics)...))
 }
 
 // planReset plans a reset of all its topics at once, unless they have partitions of their own.
-func planReset(s *connection.Session, group string, reset operate.OffsetReset, choices []cmdline.TopicChoice) (operate.ResetPlan, error) {
+func planReset(s *connection.Session, group string, reset groups.OffsetReset, choices []cmdline.TopicChoice) (groups.ResetPlan, error) {
 	if !slices.ContainsFunc(choices, func(t cmdline.TopicChoice) bool { return !slices.Equal(t.Partitions, reset.Partitions) }) {
-		return s.Cluster.PlanOffsetReset(s.Ctx, group, reset)
+		return groups.PlanOffsetReset(s.Ctx, s.Cluster, group, reset)
 	}
-	plan := operate.ResetPlan{Changes: []operate.OffsetChange{}}
+	plan := groups.ResetPlan{Changes: []groups.OffsetChange{}}
 	for _, choice := range choices {
 		reset.Topics, reset.Partitions = []string{choice.Topic}, choice.Partitions
-		planned, err := s.Cluster.PlanOffsetReset(s.Ctx, group, reset)
+		planned, err := groups.PlanOffsetReset(s.Ctx, s.Cluster, group, reset)
 		if err != nil {
 			return plan, err
 		}
@@ -118,11 +121,11 @@ func planReset(s *connection.Session, group string, reset operate.OffsetReset, c
 		plan.Unchanged = append(plan.Unchanged, planned.Unchanged...)
 	}
 	// Two choices may have the same partition.
-	compare := func(a, b operate.OffsetChange) int {
+	compare := func(a, b groups.OffsetChange) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	}
 	slices.SortStableFunc(plan.Changes, compare)
-	plan.Changes = slices.CompactFunc(plan.Changes, func(a, b operate.OffsetChange) bool { return compare(a, b) == 0 })
+	plan.Changes = slices.CompactFunc(plan.Changes, func(a, b groups.OffsetChange) bool { return compare(a, b) == 0 })
 	slices.SortFunc(plan.Unchanged, operate.TopicPartition.Compare)
 	plan.Unchanged = slices.Compact(plan.Unchanged)
 	return plan, nil
@@ -130,11 +133,11 @@ func planReset(s *connection.Session, group string, reset operate.OffsetReset, c
 
 // noteNewGroup says that a reset creates its group. That is how a new consumer gets its start, but
 // the name may also be misspelt.
-func noteNewGroup(c *cli.Context, s *connection.Session, group string, changes []operate.OffsetChange) {
-	if slices.ContainsFunc(changes, func(m operate.OffsetChange) bool { return m.Committed != nil }) {
+func noteNewGroup(c *cli.Context, s *connection.Session, group string, changes []groups.OffsetChange) {
+	if slices.ContainsFunc(changes, func(m groups.OffsetChange) bool { return m.Committed != nil }) {
 		return
 	}
-	exists, nearest, err := s.Cluster.GroupExists(s.Ctx, group)
+	exists, nearest, err := groups.Exists(s.Ctx, s.Cluster, group)
 	if exists || err != nil { // the reset does not need the list of groups
 		return
 	}
@@ -149,18 +152,18 @@ func noteNewGroup(c *cli.Context, s *connection.Session, group string, changes [
 }
 
 // noteShareReset says what the reset of a share group gives up.
-func noteShareReset(c *cli.Context, s *connection.Session, group string, changes []operate.OffsetChange) {
+func noteShareReset(c *cli.Context, s *connection.Session, group string, changes []groups.OffsetChange) {
 	isReset := map[operate.TopicPartition]bool{}
 	for _, m := range changes {
 		isReset[operate.TopicPartition{Topic: m.Topic, Partition: m.Partition}] = true
 	}
-	if n, _ := s.Cluster.PendingLetters(s.Ctx, group, func(p operate.TopicPartition) bool { return isReset[p] }); n > 0 {
+	if n, _ := queues.PendingLetters(s.Ctx, s.Cluster, group, func(p operate.TopicPartition) bool { return isReset[p] }); n > 0 {
 		output.PrintNote(c, "warning: a reset gives up %s that could not be written", plural.Count(int(n), "dead letter"))
 	}
 }
 
 // readReset returns what the flags say about the reset of a group.
-func readReset(c *cli.Context, group string, choices []cmdline.TopicChoice) (r operate.OffsetReset, err error) {
+func readReset(c *cli.Context, group string, choices []cmdline.TopicChoice) (r groups.OffsetReset, err error) {
 	var given []string
 	for _, name := range resetSources {
 		if c.IsSet(name) {

@@ -3,12 +3,13 @@ package groupcmd
 import (
 	"slices"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 )
 
 // shareCells returns the cells WAITING, IN-FLIGHT and DEAD. They are empty if r is nil.
-func shareCells(r *operate.ShareRecords) []any {
+func shareCells(r *groups.ShareRecords) []any {
 	if r == nil {
 		return []any{"", "", ""}
 	}
@@ -18,9 +19,9 @@ func shareCells(r *operate.ShareRecords) []any {
 var shareHeads = []any{"WAITING", "IN-FLIGHT", "DEAD"}
 
 // printShareTotals adds the sums over all partitions to the head of a share group's description.
-func printShareTotals(t *output.Table, g operate.GroupDescription) {
+func printShareTotals(t *output.Table, g groups.GroupDescription) {
 	lag := g.Lag()
-	if !slices.ContainsFunc(g.Offsets, func(p operate.GroupPartition) bool { return p.Lag != nil }) {
+	if !slices.ContainsFunc(g.Offsets, func(p groups.GroupPartition) bool { return p.Lag != nil }) {
 		return
 	}
 	if lag.Share != nil && lag.Share.Blocked != nil {
@@ -43,7 +44,7 @@ func printShareTotals(t *output.Table, g operate.GroupDescription) {
 }
 
 // printSharePartitions prints the partitions of a share group, and their problems.
-func printSharePartitions(t *output.Table, g operate.GroupDescription) {
+func printSharePartitions(t *output.Table, g groups.GroupDescription) {
 	t.AddRow(slices.Concat([]any{"TOPIC", "PARTITION", "START", "END", "LAG"}, shareHeads, []any{"BEHIND"})...)
 	for _, p := range g.Offsets {
 		row := []any{p.Topic, p.Partition, output.NumberText(p.Committed), output.NumberText(p.End), output.NumberText(p.Lag)}
@@ -57,8 +58,8 @@ func printSharePartitions(t *output.Table, g operate.GroupDescription) {
 }
 
 // printHolders prints, for each partition, the members with the oldest records in flight.
-func printHolders(t *output.Table, g operate.GroupDescription) {
-	if !slices.ContainsFunc(g.Offsets, func(p operate.GroupPartition) bool { return p.Holders != nil }) {
+func printHolders(t *output.Table, g groups.GroupDescription) {
+	if !slices.ContainsFunc(g.Offsets, func(p groups.GroupPartition) bool { return p.Holders != nil }) {
 		return
 	}
 	t.StartTable()
@@ -68,7 +69,7 @@ func printHolders(t *output.Table, g operate.GroupDescription) {
 			continue
 		}
 		for _, h := range *p.Holders {
-			t.AddRow(operate.RecordPlace{Topic: p.Topic, Partition: p.Partition, Offset: int64(h.First)}, h.Records, operate.HolderName(h.Member))
+			t.AddRow(queues.RecordPlace{Topic: p.Topic, Partition: p.Partition, Offset: int64(h.First)}, h.Records, groups.HolderName(h.Member))
 		}
 	}
 }

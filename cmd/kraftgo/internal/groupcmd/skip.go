@@ -11,6 +11,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -60,7 +62,7 @@ func skipCommand() *cli.Command {
 }
 
 // readSkipQuery returns the group, and which record the arguments and flags name.
-func readSkipQuery(c *cli.Context) (group string, q operate.SkipQuery, err error) {
+func readSkipQuery(c *cli.Context) (group string, q groups.SkipQuery, err error) {
 	names, err := cmdline.ReadNames(c, "group", 1, 2)
 	if err = cmp.Or(err, output.CheckFormat(c)); err != nil {
 		return "", q, err
@@ -102,7 +104,7 @@ func readSkipQuery(c *cli.Context) (group string, q operate.SkipQuery, err error
 
 // skipReport is the result of 'kraftgo group skip'.
 type skipReport struct {
-	operate.Skip
+	groups.Skip
 	Content  json.RawMessage `json:"record,omitempty"` // as 'kraftgo consume --format json' prints it
 	DryRun   bool            `json:"dryRun"`
 	Warnings []string        `json:"warnings"`
@@ -120,7 +122,7 @@ func groupSkip(c *cli.Context) error {
 	}
 	connection.NoteDefaultProfile(c)
 	return connection.WithSession(c, func(s *connection.Session) error {
-		plan, err := s.Cluster.PlanSkip(s.Ctx, group, query)
+		plan, err := groups.PlanSkip(s.Ctx, s.Cluster, group, query)
 		if err != nil {
 			return err
 		}
@@ -135,7 +137,7 @@ func groupSkip(c *cli.Context) error {
 		}
 		switch {
 		case report.DryRun && plan.Members > 0:
-			report.Warnings = append(report.Warnings, operate.MembersWarning(group, plan.Members))
+			report.Warnings = append(report.Warnings, groups.MembersWarning(group, plan.Members))
 		case report.DryRun:
 		case plan.Queue != nil && query.Offset == nil: // the oldest record changes all the time
 			return exit.Refuse("nothing was changed, since a share group needs the offset of the record. For its oldest one, run: %s", command)
@@ -164,7 +166,7 @@ func groupSkip(c *cli.Context) error {
 			return nil
 		}
 		if query.Topic == "" {
-			if isRestricted, _ := s.Cluster.IsRestricted(s.Ctx); isRestricted { // false after an error
+			if isRestricted, _ := access.IsRestricted(s.Ctx, s.Cluster); isRestricted { // false after an error
 				output.PrintNote(c, "note: the group may instead be stuck in a topic that this user may not see")
 			}
 		}
@@ -172,7 +174,7 @@ func groupSkip(c *cli.Context) error {
 			output.PrintNote(c, "note: if the consumer's error names another offset, give it with --offset")
 		}
 		output.PrintNote(c, "nothing was changed; to skip this record, run: %s", command)
-		err = cmp.Or(s.Cluster.CheckAuthorized(s.Ctx, auth.Read, auth.Topic, plan.Topic), s.Cluster.CheckAuthorized(s.Ctx, auth.Read, auth.Group, group))
+		err = cmp.Or(access.CheckAuthorized(s.Ctx, s.Cluster, auth.Read, auth.Topic, plan.Topic), access.CheckAuthorized(s.Ctx, s.Cluster, auth.Read, auth.Group, group))
 		if err != nil || c.IsSet("wait") { // with --wait, the skip would wait for the members to leave
 			return err
 		}
@@ -198,12 +200,12 @@ const skipRetryPause = 200 * time.Millisecond
 
 // applySkip tries again while members are in the way, for as long as --wait says. It keeps the plan,
 // so it skips no other record if the group moves on meanwhile.
-func applySkip(c *cli.Context, s *connection.Session, plan operate.Skip) error {
+func applySkip(c *cli.Context, s *connection.Session, plan groups.Skip) error {
 	deadline := time.Now().Add(c.Duration("wait"))
 	for isFirst := true; ; isFirst = false {
-		err := s.Cluster.SkipRecord(s.Ctx, plan)
+		err := groups.SkipRecord(s.Ctx, s.Cluster, plan)
 		switch {
-		case !errors.Is(err, operate.ErrGroupHasMembers) && !errors.Is(err, operate.ErrRecordIsHeld):
+		case !errors.Is(err, groups.ErrGroupHasMembers) && !errors.Is(err, groups.ErrRecordIsHeld):
 			return err
 		case !c.IsSet("wait"):
 			return fmt.Errorf("%w. With --wait 5m, this command waits until no member is in the way", err)

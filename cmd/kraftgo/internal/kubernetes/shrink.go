@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 // Shrink takes the brokers of all pods beyond the set out of the cluster: it drains them, removes
 // them one at a time, and waits until other brokers have their votes. After an error, these pods must
 // stay. A further call goes on where this one ended.
-func (s Set) Shrink(ctx context.Context, c *operate.Client, o operate.MoveOptions, report func(operate.Event)) error {
+func (s Set) Shrink(ctx context.Context, c *operate.Client, o moves.Options, report func(moves.Event)) error {
 	// A pod that goes may get its broker only while the others are drained.
 	for {
 		if hasRemoved, err := s.removeLeaving(ctx, c, o, report); err != nil || !hasRemoved {
@@ -32,7 +33,7 @@ func (s Set) Shrink(ctx context.Context, c *operate.Client, o operate.MoveOption
 }
 
 // removeLeaving takes out the brokers that the pods beyond the set have now, and reports whether there were any.
-func (s Set) removeLeaving(ctx context.Context, c *operate.Client, o operate.MoveOptions, report func(operate.Event)) (bool, error) {
+func (s Set) removeLeaving(ctx context.Context, c *operate.Client, o moves.Options, report func(moves.Event)) (bool, error) {
 	var survey operate.Survey
 	err := Retry(ctx, settleLimit, func(ctx context.Context) (err error) {
 		if survey, err = c.Survey(ctx); err != nil {
@@ -61,19 +62,19 @@ func (s Set) removeLeaving(ctx context.Context, c *operate.Client, o operate.Mov
 
 // remove removes a broker that was drained, unless an earlier try has done so. The controller refuses
 // while the quorum needs that broker, as it may just after another one was removed.
-func remove(ctx context.Context, c *operate.Client, broker int32, o operate.MoveOptions, report func(operate.Event)) error {
+func remove(ctx context.Context, c *operate.Client, broker int32, o moves.Options, report func(moves.Event)) error {
 	survey, err := c.Survey(ctx)
 	if err != nil || survey.Broker(broker) == nil {
 		return err
 	}
-	return c.Decommission(ctx, broker, o, report)
+	return moves.Decommission(ctx, c, broker, o, report)
 }
 
 // checkRoom returns an error if the replicas of the leaving brokers cannot all be moved.
 func (s Set) checkRoom(ctx context.Context, c *operate.Client, survey operate.Survey, leaving []*operate.Broker) error {
 	ctx, cancel := context.WithTimeout(ctx, operate.RequestTimeout)
 	defer cancel()
-	layout, err := c.Layout(ctx)
+	layout, err := moves.ReadLayout(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -117,11 +118,11 @@ func nameTopics(set map[string]bool) string {
 }
 
 // drainAll empties brokers. It cordons all first, so that no replica moves from one of them to another.
-func drainAll(ctx context.Context, c *operate.Client, brokers []*operate.Broker, o operate.MoveOptions, report func(operate.Event)) error {
+func drainAll(ctx context.Context, c *operate.Client, brokers []*operate.Broker, o moves.Options, report func(moves.Event)) error {
 	var cordoned []*operate.Broker
 	for _, b := range brokers {
 		err := Retry(ctx, settleLimit, func(ctx context.Context) error {
-			err := c.Cordon(ctx, b.ID)
+			err := moves.Cordon(ctx, c, b.ID)
 			if err == nil {
 				cordoned = append(cordoned, b)
 			} else if survey, surveyErr := c.Survey(ctx); surveyErr == nil && survey.Broker(b.ID) == nil {
@@ -134,7 +135,7 @@ func drainAll(ctx context.Context, c *operate.Client, brokers []*operate.Broker,
 		}
 	}
 	for _, b := range cordoned {
-		if err := c.Drain(ctx, b.ID, o, report); err != nil {
+		if err := moves.Drain(ctx, c, b.ID, o, report); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/clientlogin"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -63,13 +64,13 @@ func Command() *cli.Command {
 				Description: mirrorAlterHelp, Flags: mirrorFlags(), Action: mirrorAlter,
 			},
 			mirrorListCommand(), mirrorStatusCommand(),
-			mirrorChangeCommand("pause", "pause replication", "", (*operate.Client).PauseMirror, "is paused"),
+			mirrorChangeCommand("pause", "pause replication", "", mirrors.Pause, "is paused"),
 			mirrorChangeCommand("resume", "resume replication", "It also ends a cutover that was interrupted, and checks stopped partitions again unless they have diverged.",
-				(*operate.Client).ResumeMirror, "is resumed"),
+				mirrors.Resume, "is resumed"),
 			mirrorVerifyCommand(), cutoverCommand(), failoverCommand(),
 			mirrorChangeCommand("delete", "delete a mirror, and keep its topics",
 				"It is refused while topics of the mirror are not writable: cut over, fail over, or pause the mirror and delete them.",
-				(*operate.Client).DeleteMirror, "is deleted; its topics stay"),
+				mirrors.Delete, "is deleted; its topics stay"),
 		},
 	}
 }
@@ -107,7 +108,7 @@ func mirrorArguments(c *cli.Context, takesTopics bool) (name string, topics []st
 
 // readMirrorSource returns the addresses and the login that the flags give for the source. Each is nil if
 // they give none. It puts the login for the registry of o into that login, and takes it out of the URL.
-func readMirrorSource(c *cli.Context, o *operate.MirrorOptions) (servers []string, login map[string]string, err error) {
+func readMirrorSource(c *cli.Context, o *mirrors.Options) (servers []string, login map[string]string, err error) {
 	origin, written := "--from-config "+c.String("from-config"), map[string]string(nil)
 	switch {
 	case c.IsSet("from-config") && c.IsSet("from-profile"):
@@ -153,7 +154,7 @@ func readMirrorSource(c *cli.Context, o *operate.MirrorOptions) (servers []strin
 }
 
 // portableLogin returns bootstrap.servers of client properties, and their login in the form for brokers.
-func portableLogin(c *cli.Context, written map[string]string, o *operate.MirrorOptions) (servers string, login map[string]string, err error) {
+func portableLogin(c *cli.Context, written map[string]string, o *mirrors.Options) (servers string, login map[string]string, err error) {
 	properties, err := props.Resolve(c, written)
 	if err == nil {
 		err = props.Check(properties)
@@ -176,7 +177,7 @@ func portableLogin(c *cli.Context, written map[string]string, o *operate.MirrorO
 var listOfNames = regexp.MustCompile(`^[\w.*\\-]+(, ?[\w.][\w.*\\-]*)+$`)
 
 // applyMirrorFlags changes the options whose flags are given, except for the servers.
-func applyMirrorFlags(c *cli.Context, o *operate.MirrorOptions) (err error) {
+func applyMirrorFlags(c *cli.Context, o *mirrors.Options) (err error) {
 	for flag, option := range map[string]*string{"topics": &o.Topics, "groups": &o.Groups, "exclude": &o.Exclude, "exclude-groups": &o.ExcludeGroups} {
 		if !c.IsSet(flag) {
 			continue
@@ -213,7 +214,7 @@ func mirrorCreate(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	o := operate.MirrorOptions{Reverse: c.Bool("reverse")}
+	o := mirrors.Options{Reverse: c.Bool("reverse")}
 	if err := applyMirrorFlags(c, &o); err != nil {
 		return err
 	}
@@ -229,8 +230,8 @@ func mirrorCreate(c *cli.Context) error {
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
 		s.StopNotice() // the controller is asking the source
-		plan, err := s.Cluster.CreateMirror(s.Ctx, name, o, login, c.Bool("dry-run"))
-		if errors.Is(err, operate.ErrNoMirrors) {
+		plan, err := mirrors.Create(s.Ctx, s.Cluster, name, o, login, c.Bool("dry-run"))
+		if errors.Is(err, mirrors.ErrNoMirrors) {
 			return fmt.Errorf("%w. That is -b, here %s; --from names the source", err, strings.Join(s.Servers, ","))
 		} else if err != nil {
 			return err
@@ -250,7 +251,7 @@ func mirrorCreate(c *cli.Context) error {
 	})
 }
 
-func addMirrorPlan(t *output.Table, plan operate.MirrorPlan, o operate.MirrorOptions) {
+func addMirrorPlan(t *output.Table, plan mirrors.Plan, o mirrors.Options) {
 	size := func(bytes int64) string {
 		if bytes < 0 {
 			return ""
@@ -289,14 +290,14 @@ func addMirrorPlan(t *output.Table, plan operate.MirrorPlan, o operate.MirrorOpt
 	addRiskyDefaults(t, plan.RiskyDefaults)
 }
 
-func addRiskyDefaults(t *output.Table, defaults []operate.MirrorDefault) {
+func addRiskyDefaults(t *output.Table, defaults []mirrors.Default) {
 	for _, d := range defaults {
 		t.AddLine("warning: %s", d)
 	}
 }
 
 // addOmissions lists what a mirror leaves to the operator.
-func addOmissions(t *output.Table, notCarried []operate.MirrorOmitted, missingUsers []string) {
+func addOmissions(t *output.Table, notCarried []mirrors.Omitted, missingUsers []string) {
 	for _, o := range notCarried {
 		t.AddLine("not copied: %s", o)
 	}
@@ -310,7 +311,7 @@ func mirrorAlter(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	var given operate.MirrorOptions
+	var given mirrors.Options
 	if err := applyMirrorFlags(c, &given); err != nil { // before a request is sent
 		return err
 	}
@@ -326,14 +327,14 @@ func mirrorAlter(c *cli.Context) error {
 		return errors.New("what is to change? Give a flag such as --topics, --rate or --from-config")
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
-		m, err := s.Cluster.Mirror(s.Ctx, name)
+		m, err := mirrors.Get(s.Ctx, s.Cluster, name)
 		if err == nil {
-			err = applyMirrorFlags(c, &m.MirrorOptions)
+			err = applyMirrorFlags(c, &m.Options)
 		}
 		if c.IsSet("registry") {
 			m.Registry = given.Registry
 		} else if err == nil && login != nil && m.Registry != "" {
-			_, login, err = readMirrorSource(c, &m.MirrorOptions) // with the login for the registry that the mirror has
+			_, login, err = readMirrorSource(c, &m.Options) // with the login for the registry that the mirror has
 		}
 		if err != nil {
 			return err
@@ -341,18 +342,18 @@ func mirrorAlter(c *cli.Context) error {
 		if s.StopNotice(); servers != nil {
 			m.Servers = servers
 		}
-		if err := s.Cluster.AlterMirror(s.Ctx, name, m.MirrorOptions, login); err != nil {
+		if err := mirrors.Alter(s.Ctx, s.Cluster, name, m.Options, login); err != nil {
 			return err
 		}
 		return output.PrintResult(c, struct {
 			Name string `json:"name"`
-			operate.MirrorOptions
-		}{name, m.MirrorOptions}, "mirror %s copies %s", escape.Name(name), escape.Line(m.MirrorOptions.Summary()))
+			mirrors.Options
+		}{name, m.Options}, "mirror %s copies %s", escape.Name(name), escape.Line(m.Options.Summary()))
 	})
 }
 
 // warnOfLateRecords prints what only the status of a mirror has shown, which has been deleted.
-func warnOfLateRecords(c *cli.Context, m operate.Mirror) {
+func warnOfLateRecords(c *cli.Context, m mirrors.Mirror) {
 	for _, t := range m.TopicStates {
 		if t.LateRecords > 0 {
 			fmt.Fprintf(c.App.ErrWriter, "kraftgo: the source has %s of %s that this cluster lacks; 'kraftgo topic copy' brings them from the offsets %s on\n",
@@ -362,7 +363,7 @@ func warnOfLateRecords(c *cli.Context, m operate.Mirror) {
 }
 
 // mirrorChangeCommand returns a command that calls change with the name of a mirror.
-func mirrorChangeCommand(word, usage, details string, change func(*operate.Client, context.Context, string) error, done string) *cli.Command {
+func mirrorChangeCommand(word, usage, details string, change func(context.Context, *operate.Client, string) error, done string) *cli.Command {
 	return &cli.Command{
 		Name: word, Usage: usage, UsageText: "kraftgo mirror " + word + " NAME [flags]",
 		Description: strings.TrimSpace(cmdline.Example("  kraftgo mirror "+word+" old") + "\n\n" + details),
@@ -373,11 +374,11 @@ func mirrorChangeCommand(word, usage, details string, change func(*operate.Clien
 				return err
 			}
 			return connection.WithChange(c, func(s *connection.Session) error {
-				var before operate.Mirror
+				var before mirrors.Mirror
 				if word == "delete" {
-					before, _ = s.Cluster.Mirror(s.Ctx, name) // the change has the error
+					before, _ = mirrors.Get(s.Ctx, s.Cluster, name) // the change has the error
 				}
-				if err := change(s.Cluster, s.Ctx, name); err != nil {
+				if err := change(s.Ctx, s.Cluster, name); err != nil {
 					return err
 				}
 				warnOfLateRecords(c, before)

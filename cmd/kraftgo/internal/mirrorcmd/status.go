@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -59,7 +60,7 @@ func mirrorList(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		list, err := s.Cluster.Mirrors(s.Ctx)
+		list, err := mirrors.List(s.Ctx, s.Cluster)
 		if err != nil {
 			return err
 		}
@@ -73,15 +74,15 @@ func mirrorList(c *cli.Context) error {
 }
 
 // fetchMirrors returns the named mirror, or all if name is "". The result data is what --format json prints.
-func fetchMirrors(ctx context.Context, cluster *operate.Client, name string) (list []operate.Mirror, data any, err error) {
+func fetchMirrors(ctx context.Context, cluster *operate.Client, name string) (list []mirrors.Mirror, data any, err error) {
 	ctx, cancel := context.WithTimeout(ctx, connection.RequestTimeout)
 	defer cancel()
 	if name == "" {
-		list, err = cluster.Mirrors(ctx)
+		list, err = mirrors.List(ctx, cluster)
 		return list, list, err
 	}
-	m, err := cluster.Mirror(ctx, name)
-	return []operate.Mirror{m}, m, err
+	m, err := mirrors.Get(ctx, cluster, name)
+	return []mirrors.Mirror{m}, m, err
 }
 
 func mirrorStatus(c *cli.Context) error {
@@ -150,7 +151,7 @@ func watchMirrors(c *cli.Context, s *connection.Session) error {
 	}
 }
 
-func addMirrors(t *output.Table, list []operate.Mirror) {
+func addMirrors(t *output.Table, list []mirrors.Mirror) {
 	if len(list) == 0 {
 		t.AddLine("there are no mirrors; 'kraftgo mirror create' makes one")
 	}
@@ -162,7 +163,7 @@ func addMirrors(t *output.Table, list []operate.Mirror) {
 	}
 }
 
-func addMirror(t *output.Table, m operate.Mirror) {
+func addMirror(t *output.Table, m mirrors.Mirror) {
 	t.AddRow("mirror", m.Name)
 	t.AddRow("state", m.State)
 	t.AddRow("source", fmt.Sprintf("%s (cluster %s)", strings.Join(m.Servers, ","), m.SourceCluster))
@@ -227,7 +228,7 @@ func formatEnds(ends []int64) string {
 
 // addPartitionProblems prints the first problems of a topic. The last two parameters say what a problem
 // means with IsStopped, and without.
-func addPartitionProblems(t *output.Table, topic string, problems []operate.MirrorPartitionProblem, stopped, passing string) {
+func addPartitionProblems(t *output.Table, topic string, problems []mirrors.PartitionProblem, stopped, passing string) {
 	for i, p := range problems {
 		if i == maxShownProblems {
 			t.AddLine("%s: %d more; --format json lists all", topic, len(problems)-i)
@@ -242,7 +243,7 @@ func addPartitionProblems(t *output.Table, topic string, problems []operate.Mirr
 }
 
 // addAborted prints the transactions that a failover aborts. The parameter verb is "was" or "would be".
-func addAborted(t *output.Table, topic operate.MirrorTopic, verb string) {
+func addAborted(t *output.Table, topic mirrors.Topic, verb string) {
 	for _, a := range topic.Aborted {
 		t.AddLine("%s: the transaction of producer %d from offset %d %s aborted; the source may have committed it",
 			operate.TopicPartition{Topic: topic.Topic, Partition: a.Partition}, a.ProducerID, a.FirstOffset, verb)

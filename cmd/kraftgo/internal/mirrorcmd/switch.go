@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -99,7 +100,7 @@ func mirrorVerifyCommand() *cli.Command {
 // the command.
 func withMirror(c *cli.Context, name string, do func(*connection.Session) error) error {
 	return connection.WithChange(c, func(s *connection.Session) error {
-		if _, err := s.Cluster.Mirror(s.Ctx, name); err != nil {
+		if _, err := mirrors.Get(s.Ctx, s.Cluster, name); err != nil {
 			return err
 		}
 		s.StopNotice()
@@ -109,16 +110,16 @@ func withMirror(c *cli.Context, name string, do func(*connection.Session) error)
 
 // switchResult is what 'mirror cutover' and 'mirror failover' print.
 type switchResult struct {
-	operate.MirrorSwitch
+	mirrors.Switch
 	DryRun           bool   `json:"dryRun"`
 	BootstrapServers string `json:"bootstrapServers"` // of this cluster
 }
 
-// switchFunc is [operate.Client.CutOver] or [operate.Client.FailOver].
-type switchFunc func(context.Context, string, operate.CutOverOptions) (operate.MirrorSwitch, error)
+// switchFunc is [mirrors.CutOver] or [mirrors.FailOver].
+type switchFunc func(context.Context, *operate.Client, string, mirrors.CutOverOptions) (mirrors.Switch, error)
 
 // runSwitch calls do within --timeout, and prints what it waits for.
-func runSwitch(c *cli.Context, s *connection.Session, do switchFunc, name string, o operate.CutOverOptions) (switchResult, error) {
+func runSwitch(c *cli.Context, s *connection.Session, do switchFunc, name string, o mirrors.CutOverOptions) (switchResult, error) {
 	ctx, cancel := c.Context, func() {}
 	if limit := c.Duration("timeout"); limit < 0 {
 		return switchResult{}, fmt.Errorf("--timeout %s: want a time above 0, or 0 for no limit", limit)
@@ -134,7 +135,7 @@ func runSwitch(c *cli.Context, s *connection.Session, do switchFunc, name string
 			output.PrintNote(c, "waiting: %s", operate.FormatNames(waiting))
 		}
 	}
-	result, err := do(ctx, name, o)
+	result, err := do(ctx, s.Cluster, name, o)
 	if err != nil && ctx.Err() != nil {
 		reason := "interrupted"
 		if c.Context.Err() == nil {
@@ -206,7 +207,7 @@ func mirrorCutover(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	o := operate.CutOverOptions{Topics: topics, Quiet: c.Duration("quiet"), DryRun: c.Bool("dry-run"), Wait: c.Bool("wait"), AcceptDefaults: c.Bool("accept-defaults")}
+	o := mirrors.CutOverOptions{Topics: topics, Quiet: c.Duration("quiet"), DryRun: c.Bool("dry-run"), Wait: c.Bool("wait"), AcceptDefaults: c.Bool("accept-defaults")}
 	if o.Wait && o.DryRun {
 		return errors.New("--dry-run checks once, and --wait repeats: give only one of them")
 	}
@@ -214,7 +215,7 @@ func mirrorCutover(c *cli.Context) error {
 		return fmt.Errorf("--quiet %s: want a time above 0, and at most %s", o.Quiet, maxQuiet)
 	}
 	return withMirror(c, name, func(s *connection.Session) error {
-		result, err := runSwitch(c, s, s.Cluster.CutOver, name, o)
+		result, err := runSwitch(c, s, mirrors.CutOver, name, o)
 		if err != nil {
 			return err
 		}
@@ -228,14 +229,14 @@ func addCutover(t *output.Table, r switchResult) {
 		return
 	}
 	for _, topic := range r.Topics {
-		if topic.State == operate.MirrorFailedOver {
+		if topic.State == mirrors.StateFailedOver {
 			t.AddLine("topic %s is writable since its failover, and may lack records", topic.Topic)
 		} else {
 			t.AddLine("topic %s is writable", topic.Topic)
 		}
 	}
 	for _, group := range r.Groups {
-		if slices.ContainsFunc(r.NotCarried, func(o operate.MirrorOmitted) bool { return o.Kind == "group" && o.Name == group }) {
+		if slices.ContainsFunc(r.NotCarried, func(o mirrors.Omitted) bool { return o.Kind == "group" && o.Name == group }) {
 			t.AddLine("group %s goes on here; read what is not copied for it below", escape.Name(group))
 		} else {
 			t.AddLine("group %s goes on where it has stopped", escape.Name(group))
@@ -253,7 +254,7 @@ func mirrorFailover(c *cli.Context) error {
 	}
 	return withMirror(c, name, func(s *connection.Session) error {
 		attempt := func(dryRun bool) (switchResult, error) {
-			return runSwitch(c, s, s.Cluster.FailOver, name, operate.CutOverOptions{Topics: topics, DryRun: dryRun})
+			return runSwitch(c, s, mirrors.FailOver, name, mirrors.CutOverOptions{Topics: topics, DryRun: dryRun})
 		}
 		if !c.Bool("yes") {
 			shown, err := attempt(true)
@@ -322,7 +323,7 @@ func mirrorVerify(c *cli.Context) error {
 	}
 	return withMirror(c, name, func(s *connection.Session) error {
 		printedAt := time.Now()
-		list, err := s.Cluster.VerifyMirror(c.Context, name, topics, func(list []operate.MirrorComparison) {
+		list, err := mirrors.Verify(c.Context, s.Cluster, name, topics, func(list []mirrors.Comparison) {
 			if time.Since(printedAt) < output.ProgressInterval {
 				return
 			}
@@ -340,18 +341,18 @@ func mirrorVerify(c *cli.Context) error {
 			return err
 		}
 		for _, topic := range list {
-			if slices.ContainsFunc(topic.Differences, func(p operate.MirrorPartitionProblem) bool { return p.IsStopped }) {
+			if slices.ContainsFunc(topic.Differences, func(p mirrors.PartitionProblem) bool { return p.IsStopped }) {
 				return exit.Refuse("topic %s differs from its source. Until its cut-over, 'kraftgo topic delete %s' on this cluster makes the mirror copy it again", escape.Name(topic.Topic), escape.Argument(topic.Topic))
 			}
 		}
-		if slices.ContainsFunc(list, func(topic operate.MirrorComparison) bool { return len(topic.Differences) > 0 }) {
+		if slices.ContainsFunc(list, func(topic mirrors.Comparison) bool { return len(topic.Differences) > 0 }) {
 			return exit.Refuse("some partitions could not be compared; repeat the command when the source and their brokers here answer")
 		}
 		return nil
 	})
 }
 
-func addMirrorComparisons(t *output.Table, list []operate.MirrorComparison) {
+func addMirrorComparisons(t *output.Table, list []mirrors.Comparison) {
 	t.AddRow("TOPIC", "BATCHES", "BYTES", "RESULT")
 	for _, topic := range list {
 		result := "equal"

@@ -18,6 +18,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cluster/operate/records/fields"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
@@ -124,7 +125,7 @@ type consumeRun struct {
 	topics        []string // names; regular expressions if regex is true
 	partitions    []int32
 	group         string
-	groupProtocol operate.GroupType
+	groupProtocol groups.GroupType
 	regex         bool
 	readCommitted bool // isolation level read_committed: leave out records of open and aborted transactions
 	from          operate.Position

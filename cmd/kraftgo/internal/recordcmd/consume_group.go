@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
@@ -22,14 +23,14 @@ import (
 // readGroupFlags checks --group, and reads --group-protocol.
 func (r *consumeRun) readGroupFlags(c *cli.Context) error {
 	r.commits = r.group != ""
-	r.groupProtocol = operate.GroupType(c.String("group-protocol"))
+	r.groupProtocol = groups.GroupType(c.String("group-protocol"))
 	switch {
 	case c.IsSet("group") && r.group == "":
 		return errors.New("--group is empty")
 	case !c.IsSet("group-protocol"):
 	case r.group == "":
 		return errors.New("--group-protocol needs --group")
-	case r.groupProtocol != operate.ClassicGroup && r.groupProtocol != operate.ConsumerGroup:
+	case r.groupProtocol != groups.ClassicGroup && r.groupProtocol != groups.ConsumerGroup:
 		return fmt.Errorf("--group-protocol %q: want classic or consumer", r.groupProtocol)
 	}
 	return nil
@@ -38,10 +39,10 @@ func (r *consumeRun) readGroupFlags(c *cli.Context) error {
 // checkGroupProtocol refuses a protocol that the cluster does not have. The client would silently
 // use the classic one.
 func (r *consumeRun) checkGroupProtocol(s *connection.Session) error {
-	if r.group != "" && s.Cluster.IsShareGroup(s.Ctx, r.group) {
+	if r.group != "" && groups.IsShareGroup(s.Ctx, s.Cluster, r.group) {
 		return exit.Refuse("group %s is a share group: use --share in place of --group, or another name", escape.Name(r.group))
 	}
-	if r.groupProtocol != operate.ConsumerGroup || !r.insistsOnProtocol {
+	if r.groupProtocol != groups.ConsumerGroup || !r.insistsOnProtocol {
 		return nil
 	}
 	q := kmsg.NewPtrConsumerGroupHeartbeatRequest()
@@ -74,7 +75,7 @@ func (r *consumeRun) groupOptions(c *cli.Context) []kgo.Opt {
 	} else {
 		out = append(out, kgo.DisableAutoCommit())
 	}
-	if r.groupProtocol == operate.ConsumerGroup {
+	if r.groupProtocol == groups.ConsumerGroup {
 		out = append(out, kgo.ServerSideBalancer())
 	}
 	return out

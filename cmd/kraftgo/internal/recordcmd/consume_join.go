@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
@@ -48,7 +49,7 @@ func (r *consumeRun) explainJoin(ctx context.Context, c *cli.Context, client *kg
 	if r.assigned.Load() {
 		return false
 	}
-	problems, _ := operate.NewClient(client).JoinProblems(ctx, group) // the client reports outages itself
+	problems, _ := health.JoinProblems(ctx, operate.NewClient(client), group) // the client reports outages itself
 	if len(problems) == 0 {
 		return false
 	}

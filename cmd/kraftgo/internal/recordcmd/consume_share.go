@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -124,7 +125,7 @@ func (r *shareRun) prepareGroup(s *connection.Session) error {
 	for _, d := range details {
 		r.topicIDs[d.Topic] = d.ID
 	}
-	exists, err := s.Cluster.CheckShareGroup(s.Ctx, r.shareGroup)
+	exists, err := groups.CheckShareGroup(s.Ctx, s.Cluster, r.shareGroup)
 	if err != nil {
 		return err
 	}
@@ -143,7 +144,7 @@ func (r *shareRun) prepareGroup(s *connection.Session) error {
 	if !exists {
 		r.warnOfOutsideStart(r.c, s, partitions)
 	}
-	if err := s.Cluster.StartShareGroup(s.Ctx, r.shareGroup, r.from, topics...); err != nil {
+	if err := groups.StartShareGroup(s.Ctx, s.Cluster, r.shareGroup, r.from, topics...); err != nil {
 		return fmt.Errorf("--from: %w", err)
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 )
@@ -82,6 +82,6 @@ func (r *shareRun) checkTopics(ctx context.Context, s *connection.Session, membe
 // hasBegunIn reports whether the group has its start in a topic. Only a group that is subscribed to a topic when
 // the coordinator learns of it begins at its first record, so the member must not drop the topic earlier.
 func (r *shareRun) hasBegunIn(ctx context.Context, s *connection.Session, topic string) bool {
-	g, err := s.Cluster.DescribeGroup(ctx, operate.Group{Group: r.shareGroup, Type: operate.ShareGroup})
-	return err != nil || slices.ContainsFunc(g.Offsets, func(p operate.GroupPartition) bool { return p.Topic == topic })
+	g, err := groups.Describe(ctx, s.Cluster, groups.Group{Group: r.shareGroup, Type: groups.ShareGroup})
+	return err != nil || slices.ContainsFunc(g.Offsets, func(p groups.GroupPartition) bool { return p.Topic == topic })
 }

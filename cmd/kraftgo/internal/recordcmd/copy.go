@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -280,13 +281,13 @@ func (s *copySink) explainFailure() error {
 	s.mu.Unlock()
 	cluster := operate.NewClient(s.client)
 	if reason := s.refusals.explain(failure); reason != nil {
-		if mirror, _ := cluster.MirrorOf(s.ctx, s.topic); mirror == "" {
+		if mirror, _ := mirrors.OfTopic(s.ctx, cluster, s.topic); mirror == "" {
 			// The client may still be failing the records before the invalid one.
 			_ = s.client.Flush(s.ctx) // the refusal matters more than its error
 			return s.refusals.withCulprit(exit.Refuse("copy to %s: %w", s.topic, reason))
 		}
 	}
-	return cluster.ExplainRefusedWrite(s.ctx, s.topic, failure)
+	return mirrors.ExplainRefusedWrite(s.ctx, cluster, s.topic, failure)
 }
 
 // finish implements [recordSink]. It waits until all records are acknowledged or have failed.

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -43,8 +44,8 @@ func createTarget(c *cli.Context, from, to *connection.Session, source *operate.
 		return err
 	}
 	wanted := from.Cluster.ReplicaCounts(from.Ctx, detail)[source.Topic]
-	if wanted < operate.GrownReplicas && from.Cluster.FindGrowth(from.Ctx).Covers(wanted) {
-		wanted = operate.GrownReplicas
+	if wanted < moves.GrownReplicas && moves.FindGrowth(from.Ctx, from.Cluster).Covers(wanted) {
+		wanted = moves.GrownReplicas
 	}
 	spec := operate.NewTopic{Partitions: int32(len(source.Partitions))}
 	if spec.Configs, err = targetSettings(from, to, source, topic); err != nil {
@@ -98,8 +99,8 @@ func createWithReplicas(to *connection.Session, spec operate.NewTopic, wanted in
 		refusals, err := to.Cluster.CreateTopics(to.Ctx, spec, topic)
 		return cmp.Or(err, refusals[topic])
 	}
-	if g := to.Cluster.FindGrowth(to.Ctx); g.Replicas > 0 && !g.IsAssumed && wanted >= g.Replicas && wanted <= operate.GrownReplicas {
-		return fmt.Sprintf("%s, which %s to %d as brokers join", plural.Count(g.Replicas, "replica"), plural.Pick(g.Replicas, "grows", "grow"), operate.GrownReplicas), create(-1)
+	if g := moves.FindGrowth(to.Ctx, to.Cluster); g.Replicas > 0 && !g.IsAssumed && wanted >= g.Replicas && wanted <= moves.GrownReplicas {
+		return fmt.Sprintf("%s, which %s to %d as brokers join", plural.Count(g.Replicas, "replica"), plural.Pick(g.Replicas, "grows", "grow"), moves.GrownReplicas), create(-1)
 	}
 	for count := wanted; ; count-- {
 		switch err := create(count); {

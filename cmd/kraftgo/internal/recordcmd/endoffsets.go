@@ -9,6 +9,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/fetch"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -204,7 +206,7 @@ func (e *endOffsets) checkNoneTiered(s *connection.Session) error {
 func (e *endOffsets) checkNoneLeft(c *cli.Context, s *connection.Session, r *consumeRun) error {
 	var committed kadm.OffsetResponses
 	if r.group != "" {
-		members, err := s.Cluster.FindMembers(s.Ctx, r.group)
+		members, err := groups.FindMembers(s.Ctx, s.Cluster, r.group)
 		if err != nil || len(members) > 1 { // the other members read the rest
 			return err
 		}
@@ -216,7 +218,7 @@ func (e *endOffsets) checkNoneLeft(c *cli.Context, s *connection.Session, r *con
 		for p, end := range partitions {
 			at := operate.TopicPartition{Topic: topic, Partition: p}
 			byGroup, _ := committed.Lookup(topic, p) // an earlier member may have read on
-			offset, err := s.Cluster.NextRecordOffset(c.Context, at, max(e.next[at], byGroup.At), end, r.readCommitted)
+			offset, err := fetch.NextRecordOffset(c.Context, s.Cluster, at, max(e.next[at], byGroup.At), end, r.readCommitted)
 			if err != nil {
 				return err
 			}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/analysis"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/producing"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -331,7 +332,7 @@ func (p *produceRun) refusal(failure error) error {
 		return err
 	}
 	if errors.Is(failure, kerr.InvalidRecord) {
-		mirror, err := operate.NewClient(p.client).MirrorOf(context.Background(), p.topic)
+		mirror, err := mirrors.OfTopic(context.Background(), operate.NewClient(p.client), p.topic)
 		if mirror != "" {
 			return exit.Refuse("produce to %s: it is a read-only copy that mirror %s keeps. Write to its source, or make it writable with 'kraftgo mirror cutover %s'",
 				p.topic, mirror, escape.Argument(mirror))

@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/transactions"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
@@ -59,7 +60,7 @@ func (p *produceRun) beginTransaction(c *cli.Context) error {
 	case err := <-begun:
 		ctx, cancel := context.WithTimeout(c.Context, explainTimeout)
 		defer cancel()
-		return cmp.Or(p.transaction.refusal(err), operate.NewClient(p.client).WrapTransactionError(ctx, "begin a transaction", p.transaction.id, err))
+		return cmp.Or(p.transaction.refusal(err), transactions.WrapTransactionError(ctx, operate.NewClient(p.client), "begin a transaction", p.transaction.id, err))
 	case <-time.After(p.timeout):
 		why := cmp.Or(explainStall(c.Context, c, p.topic, p.reader.Partition, true, true), "'kraftgo cluster health' and the logs of the brokers may show why")
 		return exit.Refuse("begin a transaction: no coordinator was ready within %s (--timeout), and nothing was sent: %s", p.timeout, why)
@@ -98,7 +99,7 @@ func (p *produceRun) endTransaction(c *cli.Context, interrupted bool, err error)
 	// Scripts read the records after this command, so the command waits until consumers get them.
 	// If WaitForCommit fails before ctx ends, the reason is an old version of Kafka or an ACL. The
 	// command then cannot see whether consumers get the records, and prints nothing about it.
-	if p.sent.Load() > 0 && operate.NewClient(p.client).WaitForCommit(ctx, t.id) != nil && ctx.Err() != nil {
+	if p.sent.Load() > 0 && transactions.WaitForCommit(ctx, operate.NewClient(p.client), t.id) != nil && ctx.Err() != nil {
 		fmt.Fprintf(c.App.ErrWriter, "kraftgo: consumers may not get all committed records yet; 'kraftgo txn describe %s' shows in which partitions the transaction has not ended yet\n", escape.Argument(t.id))
 	}
 	return nil

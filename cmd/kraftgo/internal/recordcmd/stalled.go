@@ -8,7 +8,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
+	"github.com/kraftgo/kraftgo/cluster/operate/transactions"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 )
 
@@ -36,9 +38,9 @@ func explainStall(ctx context.Context, c *cli.Context, topic string, partition i
 	if partition != records.AnyPartition {
 		partitions = []int32{partition}
 	}
-	problems, err := s.Cluster.WriteProblems(s.Ctx, topic, partitions, allInSync)
+	problems, err := health.WriteProblems(s.Ctx, s.Cluster, topic, partitions, allInSync)
 	if err == nil && len(problems) == 0 && inTransaction {
-		problems, _ = s.Cluster.CoordinatorProblems(s.Ctx) // an error means that no transaction was ever begun
+		problems, _ = transactions.CoordinatorProblems(s.Ctx, s.Cluster) // an error means that no transaction was ever begun
 	}
 	if err != nil {
 		return err.Error()

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/transactions"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -71,22 +72,22 @@ func TxnCommand() *cli.Command {
 
 // JoinTransactionStates returns the names of all states of transactions, with a separator between them.
 func JoinTransactionStates(separator string) string {
-	names := make([]string, len(operate.TransactionStates))
-	for i, s := range operate.TransactionStates {
+	names := make([]string, len(transactions.TransactionStates))
+	for i, s := range transactions.TransactionStates {
 		names[i] = string(s)
 	}
 	return strings.Join(names, separator)
 }
 
 // readTransactionFilter returns the filter that the flags of 'txn list' say.
-func readTransactionFilter(c *cli.Context) (operate.TransactionFilter, error) {
-	f := operate.TransactionFilter{ProducerIDs: c.Int64Slice("producer-id"), OpenLongerThan: c.Duration("open-longer"), Pattern: c.String("match")}
+func readTransactionFilter(c *cli.Context) (transactions.TransactionFilter, error) {
+	f := transactions.TransactionFilter{ProducerIDs: c.Int64Slice("producer-id"), OpenLongerThan: c.Duration("open-longer"), Pattern: c.String("match")}
 	for _, word := range cmdline.RepeatedValues(c, "state") {
-		i := slices.IndexFunc(operate.TransactionStates, func(s operate.TransactionState) bool { return strings.EqualFold(string(s), word) })
+		i := slices.IndexFunc(transactions.TransactionStates, func(s transactions.TransactionState) bool { return strings.EqualFold(string(s), word) })
 		if i < 0 {
 			return f, fmt.Errorf("--state %s: want %s", word, strings.ToLower(JoinTransactionStates(", ")))
 		}
-		f.States = append(f.States, operate.TransactionStates[i])
+		f.States = append(f.States, transactions.TransactionStates[i])
 	}
 	if f.OpenLongerThan < 0 {
 		return f, fmt.Errorf("--open-longer %s: want a time from 0", f.OpenLongerThan)
@@ -109,13 +110,13 @@ func txnList(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		list, err := s.Cluster.Transactions(s.Ctx, filter)
+		list, err := transactions.List(s.Ctx, s.Cluster, filter)
 		if err != nil {
 			return err
 		}
 		// If the user may not describe __transaction_state, the command cannot find out whether ids
 		// are missing. It then prints no warning, and no error.
-		if missing, err := s.Cluster.LeaderlessTransactionPartitions(s.Ctx); err == nil && len(missing) > 0 {
+		if missing, err := transactions.LeaderlessTransactionPartitions(s.Ctx, s.Cluster); err == nil && len(missing) > 0 {
 			fmt.Fprintf(c.App.ErrWriter, "kraftgo: transactional ids are missing in this list. Their state is in partitions without a leader: %s. Start the brokers that are down\n", formatPartitions(missing))
 		}
 		if len(list) == 0 {
@@ -151,7 +152,7 @@ func txnDescribe(c *cli.Context) error {
 		return err
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
-		out, err := s.Cluster.DescribeTransactions(s.Ctx, ids...)
+		out, err := transactions.Describe(s.Ctx, s.Cluster, ids...)
 		if err != nil {
 			return err
 		}
@@ -159,7 +160,7 @@ func txnDescribe(c *cli.Context) error {
 	})
 }
 
-func printTransactions(t *output.Table, list []operate.TransactionDescription) {
+func printTransactions(t *output.Table, list []transactions.TransactionDescription) {
 	for i, d := range list {
 		if i > 0 {
 			t.StartTable()
@@ -214,7 +215,7 @@ func txnHanging(c *cli.Context) error {
 				return err
 			}
 		}
-		found, err := s.Cluster.FindHanging(s.Ctx, partitions, leader)
+		found, err := transactions.FindHanging(s.Ctx, s.Cluster, partitions, leader)
 		if err != nil {
 			return err
 		}
@@ -277,7 +278,7 @@ func txnAbort(c *cli.Context) error {
 // confirmAbort.
 func abortTransaction(c *cli.Context, s *connection.Session, id string) error {
 	connection.NoteDefaultProfile(c)
-	described, err := s.Cluster.DescribeTransactions(s.Ctx, id)
+	described, err := transactions.Describe(s.Ctx, s.Cluster, id)
 	if err != nil {
 		return err
 	}
@@ -291,9 +292,9 @@ func abortTransaction(c *cli.Context, s *connection.Session, id string) error {
 		return err
 	}
 	if asksBeforeAbort(c) {
-		err = s.Cluster.AbortDescribedTransaction(s.Ctx, d)
+		err = transactions.AbortDescribed(s.Ctx, s.Cluster, d)
 	} else {
-		err = s.Cluster.AbortTransaction(s.Ctx, id)
+		err = transactions.Abort(s.Ctx, s.Cluster, id)
 	}
 	if err != nil {
 		return err
@@ -309,7 +310,7 @@ func abortHanging(c *cli.Context, s *connection.Session, at operate.TopicPartiti
 	if _, err := s.FindPartitions([]string{at.String()}); err != nil {
 		return err
 	}
-	hanging, err := s.Cluster.HangingAt(s.Ctx, at, offset)
+	hanging, err := transactions.HangingAt(s.Ctx, s.Cluster, at, offset)
 	if err != nil {
 		return err
 	}
@@ -318,10 +319,10 @@ func abortHanging(c *cli.Context, s *connection.Session, at operate.TopicPartiti
 		return err
 	}
 	// While the user was asked, the transaction may have ended, and its producer may have begun another one.
-	if hanging, err = s.Cluster.HangingAt(s.Ctx, at, offset); err != nil {
+	if hanging, err = transactions.HangingAt(s.Ctx, s.Cluster, at, offset); err != nil {
 		return err
 	}
-	if err := s.Cluster.AbortHanging(s.Ctx, hanging); err != nil {
+	if err := transactions.AbortHanging(s.Ctx, s.Cluster, hanging); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.App.Writer, "aborted the transaction at offset %d of %s\n", offset, at)

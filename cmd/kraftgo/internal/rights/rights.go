@@ -11,6 +11,8 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
+	"github.com/kraftgo/kraftgo/cluster/operate/queues"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -213,7 +215,7 @@ func grantNamesOf(c *cli.Context, command string) syntax.GrantNames {
 			names["LETTERS"] = []string{topic}
 		}
 		for _, group := range first {
-			names["SENT"] = []string{operate.SentLettersGroup(group)}
+			names["SENT"] = []string{queues.SentLettersGroup(group)}
 		}
 	case family == "txn":
 		names["ID"], names["TOPIC"] = arguments, flag("topic")
@@ -248,7 +250,7 @@ func IsMissing(err error) bool {
 // The parameter grant has the arguments of 'kraftgo acl grant' after the user.
 func WarnOfHiddenItems(c *cli.Context, s *connection.Session, grant string) {
 	// An error leaves the list without the hint. Brokers before Kafka 2.8 lack the request.
-	if isRestricted, err := s.Cluster.IsRestricted(s.Ctx); err == nil && isRestricted {
+	if isRestricted, err := access.IsRestricted(s.Ctx, s.Cluster); err == nil && isRestricted {
 		commands, _ := GrantNames(c).Commands(grant) // the names of what is hidden are never known
 		fmt.Fprintf(c.App.ErrWriter, "kraftgo: brokers hide what this user has no permission to see. A super user allows more with: %s\n", commands[0])
 	}

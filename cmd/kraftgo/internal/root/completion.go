@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/operate/records"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
@@ -234,7 +235,7 @@ func fetchNames(c *cli.Context, kind string, given map[string]bool) []string {
 		names, _ := registry.Names(ctx, false) // none after an error
 		return names
 	case "mirror":
-		mirrors, _ := operate.NewClient(client).Mirrors(ctx) // none after an error
+		mirrors, _ := mirrors.List(ctx, operate.NewClient(client)) // none after an error
 		var names []string
 		for _, m := range mirrors {
 			names = append(names, m.Name)

@@ -2,6 +2,7 @@ package root
 
 import (
 	"cmp"
+	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -242,14 +243,16 @@ var sampleFragments = map[string]string{
 	"pair": "num.partitions=1", "pairWord": "num.partitions=1", "settingWord": "kraftgo.note.00000007", "removalWord": "remove",
 }
 
-// The texts of package operate, such as its errors, mention commands that the user can run. All
-// these commands and their flags exist.
+// The texts of package operate and those below it, such as errors, mention commands that the user can
+// run. All these commands and their flags exist.
 func TestOperateNamesCommandsThatExist(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("../../../../cluster/operate/*.go")
-	if err != nil {
+	below, belowErr := filepath.Glob("../../../../cluster/operate/*/*.go")
+	if err := errors.Join(err, belowErr); err != nil {
 		t.Fatal(err)
 	}
+	files = append(files, below...)
 	quoted := regexp.MustCompile(`'kraftgo ([^'\n]+)'`)
 	found := 0
 	for _, name := range files {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/environ"
@@ -121,8 +121,8 @@ func prepareUpgrade(c *cli.Context) error {
 		return exit.Refuse("nothing was changed, since the brokers that go cannot be drained: %w. Let the cluster run with all its nodes first. If its volumes were deleted, delete the ConfigMap %s-state too", err, set.Name)
 	}
 	defer s.Close()
-	options := operate.MoveOptions{Wait: true, BytesPerSecond: rate}
-	if err := set.Shrink(c.Context, s.Cluster, options, func(e operate.Event) { moving.PrintEvent(c.App.ErrWriter, e, options) }); err != nil {
+	options := moves.Options{Wait: true, BytesPerSecond: rate}
+	if err := set.Shrink(c.Context, s.Cluster, options, func(e moves.Event) { moving.PrintEvent(c.App.ErrWriter, e, options) }); err != nil {
 		return exit.Refuse("%w", err)
 	}
 	return nil

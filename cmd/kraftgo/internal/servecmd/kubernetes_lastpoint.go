@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/backups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/kubernetes"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -33,7 +34,7 @@ func takeExactPoint(c *cli.Context, limit time.Duration) error {
 	}
 	defer s.Close()
 	return kubernetes.Retry(ctx, limit, func(ctx context.Context) error {
-		point, err := s.Cluster.TakePoint(ctx)
+		point, err := backups.TakePoint(ctx, s.Cluster)
 		if err != nil {
 			return err
 		}

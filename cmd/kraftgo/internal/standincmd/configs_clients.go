@@ -11,12 +11,13 @@ import (
 	"strings"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
 // This file is kafka-configs for users and clients, which have quotas and passwords in place of settings.
 
-var quotaKinds = map[string]string{"user": operate.QuotaUser, "client": operate.QuotaClientID}
+var quotaKinds = map[string]string{"user": access.QuotaUser, "client": access.QuotaClientID}
 
 // hasPasswords reports whether the call is about users alone, and not about their default.
 func (k *configsCall) hasPasswords() bool {
@@ -57,23 +58,23 @@ func (k *configsCall) planPassword(user string, change operate.SettingChange) (f
 		return nil, fmt.Errorf("there is no mechanism %q: want SCRAM-SHA-256 or SCRAM-SHA-512", change.Name)
 	}
 	if change.Value == nil {
-		return func() error { return k.Cluster.DeletePassword(k.Ctx, user, change.Name) }, nil
+		return func() error { return access.DeletePassword(k.Ctx, k.Cluster, user, change.Name) }, nil
 	}
 	parts := passwordForm.FindStringSubmatch(*change.Value)
 	if parts == nil {
 		return nil, fmt.Errorf("--add-config: want %s=[password=PASSWORD] or %[1]s=[iterations=8192,password=PASSWORD]", change.Name)
 	}
 	iterations, _ := strconv.Atoi(cmp.Or(parts[1], "4096")) // the pattern matches only digits
-	if iterations < operate.MinIterations || iterations > operate.MaxIterations {
-		return nil, fmt.Errorf("iterations=%d: want %d to %d", iterations, operate.MinIterations, operate.MaxIterations)
+	if iterations < access.MinIterations || iterations > access.MaxIterations {
+		return nil, fmt.Errorf("iterations=%d: want %d to %d", iterations, access.MinIterations, access.MaxIterations)
 	}
 	return func() error {
-		return k.Cluster.SetPassword(k.Ctx, user, parts[2], operate.Credential{Mechanism: change.Name, Iterations: int32(iterations)})
+		return access.SetPassword(k.Ctx, k.Cluster, user, parts[2], access.Credential{Mechanism: change.Name, Iterations: int32(iterations)})
 	}, nil
 }
 
 func (k *configsCall) alterQuotas() error {
-	owner := operate.QuotaEntity{}
+	owner := access.QuotaEntity{}
 	for _, e := range k.entities {
 		owner[quotaKinds[e.kind]] = nil
 		if !e.isDefault {
@@ -98,18 +99,18 @@ func (k *configsCall) alterQuotas() error {
 			removed = append(removed, change.Name)
 		}
 	}
-	return k.Cluster.ChangeQuotas(k.Ctx, owner, added, removed)
+	return access.ChangeQuotas(k.Ctx, k.Cluster, owner, added, removed)
 }
 
 // chosenQuotas returns the quotas of the call's entities.
-func (k *configsCall) chosenQuotas() ([]operate.Quotas, error) {
-	all, err := k.Cluster.Quotas(k.Ctx)
-	return slices.DeleteFunc(all, func(q operate.Quotas) bool {
+func (k *configsCall) chosenQuotas() ([]access.Quotas, error) {
+	all, err := access.ListQuotas(k.Ctx, k.Cluster)
+	return slices.DeleteFunc(all, func(q access.Quotas) bool {
 		return len(q.Entity) != len(k.entities) || slices.ContainsFunc(k.entities, func(e entity) bool { return !e.matches(q.Entity) })
 	}), err
 }
 
-func (e entity) matches(owner operate.QuotaEntity) bool {
+func (e entity) matches(owner access.QuotaEntity) bool {
 	name, hasKind := owner[quotaKinds[e.kind]]
 	switch {
 	case !hasKind || e.isAll():
@@ -132,7 +133,7 @@ func (k *configsCall) describeClients() error {
 	if user := k.entities[0]; !user.isAll() {
 		names = []string{user.name}
 	}
-	users, err := k.Cluster.Users(k.Ctx, names...)
+	users, err := access.Users(k.Ctx, k.Cluster, names...)
 	for _, user := range users {
 		var pairs []string
 		for _, c := range user.Credentials {
@@ -143,9 +144,9 @@ func (k *configsCall) describeClients() error {
 	return err
 }
 
-func quotaLine(q operate.Quotas) string {
+func quotaLine(q access.Quotas) string {
 	var owners, pairs []string
-	for _, kind := range []struct{ key, word string }{{operate.QuotaUser, "user-principal"}, {operate.QuotaClientID, "client-id"}} {
+	for _, kind := range []struct{ key, word string }{{access.QuotaUser, "user-principal"}, {access.QuotaClientID, "client-id"}} {
 		if name, hasKind := q.Entity[kind.key]; name != nil {
 			owners = append(owners, kind.word+" '"+*name+"'")
 		} else if hasKind {

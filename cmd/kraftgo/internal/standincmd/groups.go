@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
@@ -26,7 +27,7 @@ type groupsCall struct {
 	arguments
 	*connection.Session
 	out, warnings io.Writer
-	resets        []operate.OffsetReset
+	resets        []groups.OffsetReset
 }
 
 var groupActions = map[string]struct {
@@ -68,13 +69,13 @@ func runGroups(c *cli.Context, a arguments) error {
 }
 
 // isOtherGroup reports whether a group is not one of consumers, such as that of Connect or a share group.
-func isOtherGroup(g operate.Group) bool {
-	return g.Type == operate.ShareGroup || g.Type == operate.StreamsGroup || cmp.Or(g.Protocol, "consumer") != "consumer"
+func isOtherGroup(g groups.Group) bool {
+	return g.Type == groups.ShareGroup || g.Type == groups.StreamsGroup || cmp.Or(g.Protocol, "consumer") != "consumer"
 }
 
 // chosen returns the sorted names of --group or --all-groups.
 func (g *groupsCall) chosen() ([]string, error) {
-	groups, err := g.Cluster.Groups(g.Ctx)
+	groups, err := groups.List(g.Ctx, g.Cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func (g *groupsCall) list() error {
 	if g.has("state") && g.words != nil {
 		return fmt.Errorf("%w --state with a value", errUnsupported)
 	}
-	groups, err := g.Cluster.Groups(g.Ctx)
+	groups, err := groups.List(g.Ctx, g.Cluster)
 	if err != nil {
 		return err
 	}
@@ -120,7 +121,7 @@ func (g *groupsCall) delete() error {
 	if err != nil || names == nil {
 		return err
 	}
-	refusals, err := g.Cluster.DeleteGroups(g.Ctx, names...)
+	refusals, err := groups.Delete(g.Ctx, g.Cluster, names...)
 	for _, name := range names {
 		err = errors.Join(err, refusals[name])
 	}
@@ -135,7 +136,7 @@ func (g *groupsCall) describe() error {
 	if err != nil {
 		return err
 	}
-	groups, err := g.Cluster.DescribeGroups(g.Ctx, names...)
+	groups, err := groups.DescribeMany(g.Ctx, g.Cluster, names...)
 	var coordinators kadm.FindCoordinatorResponses
 	if err == nil && g.has("state") {
 		coordinators = g.Admin.FindGroupCoordinators(g.Ctx, names...)
@@ -158,8 +159,8 @@ func (g *groupsCall) describe() error {
 	return err
 }
 
-func (g *groupsCall) printOffsets(group operate.GroupDescription) {
-	members := map[string]operate.GroupMember{}
+func (g *groupsCall) printOffsets(group groups.GroupDescription) {
+	members := map[string]groups.GroupMember{}
 	for _, m := range group.Members {
 		members[m.Member] = m
 	}
@@ -178,7 +179,7 @@ func (g *groupsCall) printOffsets(group operate.GroupDescription) {
 	printTable(g.out, rows, 15, 15, 10, 15, 15, 15, 15, 15)
 }
 
-func (g *groupsCall) printMembers(group operate.GroupDescription) {
+func (g *groupsCall) printMembers(group groups.GroupDescription) {
 	rows := [][]string{strings.Fields("GROUP CONSUMER-ID HOST CLIENT-ID #PARTITIONS")}
 	for _, m := range group.Members {
 		count := 0
@@ -191,7 +192,7 @@ func (g *groupsCall) printMembers(group operate.GroupDescription) {
 	printTable(g.out, rows, 15, 15, 15, 15, 16)
 }
 
-func (g *groupsCall) printState(group operate.GroupDescription, broker kadm.FindCoordinatorResponse) error {
+func (g *groupsCall) printState(group groups.GroupDescription, broker kadm.FindCoordinatorResponse) error {
 	if broker.Err != nil {
 		return operate.WrapError("find the coordinator of group "+group.Group, broker.Err)
 	}

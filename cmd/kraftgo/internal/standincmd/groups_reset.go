@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/groups"
 )
 
 // This file is 'kafka-consumer-groups --reset-offsets'.
 
 // readResets returns a reset for each --topic, or one for --all-topics.
-func readResets(a arguments) (resets []operate.OffsetReset, err error) {
+func readResets(a arguments) (resets []groups.OffsetReset, err error) {
 	if a.has("dry-run") && a.has("execute") {
 		return nil, errors.New("give either --dry-run or --execute")
 	}
@@ -23,7 +24,7 @@ func readResets(a arguments) (resets []operate.OffsetReset, err error) {
 	}
 	target, err := readResetTarget(a)
 	if err != nil || a.has("all-topics") {
-		return []operate.OffsetReset{target}, err
+		return []groups.OffsetReset{target}, err
 	}
 	for _, text := range a.flags["topic"] {
 		topic, list, hasPartitions := strings.Cut(text, ":")
@@ -43,7 +44,7 @@ func readResets(a arguments) (resets []operate.OffsetReset, err error) {
 	return resets, nil
 }
 
-func readResetTarget(a arguments) (reset operate.OffsetReset, err error) {
+func readResetTarget(a arguments) (reset groups.OffsetReset, err error) {
 	name, err := a.oneOf("to-earliest", "to-latest", "to-offset", "to-datetime", "shift-by")
 	switch text := a.value(name); name {
 	case "to-earliest":
@@ -101,15 +102,15 @@ func (g *groupsCall) reset() error {
 	return err
 }
 
-func (g *groupsCall) resetGroup(name string) (changes []operate.OffsetChange, err error) {
+func (g *groupsCall) resetGroup(name string) (changes []groups.OffsetChange, err error) {
 	for _, reset := range g.resets {
-		plan, err := g.Cluster.PlanOffsetReset(g.Ctx, name, reset)
+		plan, err := groups.PlanOffsetReset(g.Ctx, g.Cluster, name, reset)
 		if err != nil {
 			return nil, err
 		}
 		planned := plan.Changes
 		if reset.Topics == nil { // --all-topics means the partitions that have an offset
-			planned = slices.DeleteFunc(planned, func(c operate.OffsetChange) bool { return c.Committed == nil })
+			planned = slices.DeleteFunc(planned, func(c groups.OffsetChange) bool { return c.Committed == nil })
 		}
 		if err := g.checkShift(name, reset, planned); err != nil {
 			return nil, err
@@ -117,13 +118,13 @@ func (g *groupsCall) resetGroup(name string) (changes []operate.OffsetChange, er
 		changes = append(changes, planned...)
 	}
 	if g.has("execute") {
-		return changes, g.Cluster.ResetOffsets(g.Ctx, name, changes)
+		return changes, groups.ResetOffsets(g.Ctx, g.Cluster, name, changes)
 	}
-	return changes, g.Cluster.CheckReset(g.Ctx, name)
+	return changes, groups.CheckReset(g.Ctx, g.Cluster, name)
 }
 
 // checkShift refuses a shift that would leave out a chosen partition, as Kafka's tool does.
-func (g *groupsCall) checkShift(group string, reset operate.OffsetReset, planned []operate.OffsetChange) error {
+func (g *groupsCall) checkShift(group string, reset groups.OffsetReset, planned []groups.OffsetChange) error {
 	if reset.Shift == 0 || reset.Topics == nil {
 		return nil
 	}
@@ -136,7 +137,7 @@ func (g *groupsCall) checkShift(group string, reset operate.OffsetReset, planned
 		chosen = detail.Partitions.Numbers()
 	}
 	for _, p := range chosen {
-		if !slices.ContainsFunc(planned, func(c operate.OffsetChange) bool { return c.Partition == p }) {
+		if !slices.ContainsFunc(planned, func(c groups.OffsetChange) bool { return c.Partition == p }) {
 			return fmt.Errorf("group %s has no offset to shift in %s-%d; name the other partitions, as in --topic NAME:0,1", group, reset.Topics[0], p)
 		}
 	}

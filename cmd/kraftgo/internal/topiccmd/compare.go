@@ -11,6 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/compare"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
@@ -56,7 +58,7 @@ func topicCompare(c *cli.Context) error {
 	}
 	return connection.WithSession(c, func(s *connection.Session) error {
 		printedAt := time.Now()
-		options := operate.CompareOptions{Progress: func(done, total int) {
+		options := compare.Options{Progress: func(done, total int) {
 			s.StopNotice()
 			if time.Since(printedAt) >= output.ProgressInterval && done < total {
 				printedAt = time.Now()
@@ -68,7 +70,7 @@ func topicCompare(c *cli.Context) error {
 		} else if options.Partitions, err = s.FindPartitions(words); err != nil {
 			return err
 		}
-		list, err := s.Cluster.CompareReplicas(c.Context, options)
+		list, err := compare.Replicas(c.Context, s.Cluster, options)
 		if err != nil {
 			return err
 		}
@@ -80,7 +82,7 @@ func topicCompare(c *cli.Context) error {
 }
 
 // printComparisons prints the partitions whose replicas differ or were not read.
-func printComparisons(t *output.Table, list []operate.ReplicaComparison) {
+func printComparisons(t *output.Table, list []compare.ReplicaComparison) {
 	for _, p := range list {
 		at := operate.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 		if p.Differences > 0 {
@@ -112,7 +114,7 @@ func printComparisons(t *output.Table, list []operate.ReplicaComparison) {
 const maxShownKeyLength = 100
 
 // differenceText returns one line: key "tea": offset 7 on broker 1,3; none on broker 2.
-func differenceText(d operate.ReplicaDifference) string {
+func differenceText(d compare.ReplicaDifference) string {
 	key := output.Quote(d.Key)
 	if letters := []rune(key); len(letters) > maxShownKeyLength {
 		key = string(letters[:maxShownKeyLength]) + "..."
@@ -122,7 +124,7 @@ func differenceText(d operate.ReplicaDifference) string {
 		what := fmt.Sprintf("offset %d", r.Offset)
 		if r.Offset < 0 {
 			what = "none"
-		} else if slices.ContainsFunc(d.Records[:i], func(o operate.ReplicaRecord) bool { return o.Offset == r.Offset }) {
+		} else if slices.ContainsFunc(d.Records[:i], func(o compare.ReplicaRecord) bool { return o.Offset == r.Offset }) {
 			what = "another record at " + what
 		}
 		parts = append(parts, what+" on broker "+operate.FormatIDs(r.Brokers))
@@ -131,7 +133,7 @@ func differenceText(d operate.ReplicaDifference) string {
 }
 
 // summarizeComparisons returns an error with the next step, unless all replicas were read and agree.
-func summarizeComparisons(c *cli.Context, list []operate.ReplicaComparison) error {
+func summarizeComparisons(c *cli.Context, list []compare.ReplicaComparison) error {
 	var differing []string
 	unread := 0
 	for _, p := range list {
@@ -169,7 +171,7 @@ func copyAgain(c *cli.Context, words []string) error {
 			return fmt.Errorf("--%s %d is not a broker id; 'kraftgo node list' shows the ids", name, id)
 		}
 	}
-	wanted := operate.ReplicaCopy{Broker: int32(c.Int("copy-again")), Source: operate.NoBroker}
+	wanted := moves.ReplicaCopy{Broker: int32(c.Int("copy-again")), Source: operate.NoBroker}
 	if c.IsSet("from") {
 		wanted.Source = int32(c.Int("from"))
 	}
@@ -180,15 +182,15 @@ func copyAgain(c *cli.Context, words []string) error {
 			return err
 		}
 		set.Each(func(topic string, partition int32) { wanted.Topic, wanted.Partition = topic, partition })
-		done, err := s.Cluster.CopyAgain(c.Context, wanted, func(event operate.Event) {
+		done, err := moves.CopyAgain(c.Context, s.Cluster, wanted, func(event moves.Event) {
 			s.StopNotice()
 			switch e := event.(type) {
-			case operate.CopyStarted:
+			case moves.CopyStarted:
 				fmt.Fprintf(c.App.ErrWriter, "broker %d deletes its replica of %s, and copies that of broker %d. If this command is interrupted, the following brings the replica back:\n  %s\n",
 					e.Broker, words[0], e.Source, e.Restore)
-			case operate.ReplicaDropped:
+			case moves.ReplicaDropped:
 				fmt.Fprintf(c.App.ErrWriter, "broker %d has deleted its replica\n", e.Broker)
-			case operate.MoveProgress:
+			case moves.MoveProgress:
 				if e.TotalBytes > 0 {
 					fmt.Fprintf(c.App.ErrWriter, "%s of %s copied\n", operate.FormatBytes(e.Copied), operate.FormatBytes(e.TotalBytes))
 				}

@@ -8,6 +8,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/health"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -95,10 +97,10 @@ func addDetails(c *cli.Context, s *connection.Session, topics []operate.TopicDes
 		partitions.Add(at.Topic, at.Partition)
 	}
 	dirs := map[string][]replicaDirectory{}
-	for _, r := range s.Cluster.ReplicaDirs(s.Ctx, partitions) {
+	for _, r := range moves.ReplicaDirs(s.Ctx, s.Cluster, partitions) {
 		dirs[r.Topic] = append(dirs[r.Topic], replicaDirectory{r.Partition, r.Broker, r.Path})
 	}
-	problems, err := s.Cluster.ProblemsOfTopics(s.Ctx, topics...)
+	problems, err := health.ProblemsOfTopics(s.Ctx, s.Cluster, topics...)
 	if err != nil {
 		return nil, err
 	}

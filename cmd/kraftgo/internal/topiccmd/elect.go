@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/urfave/cli/v2"
 
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
@@ -39,7 +40,7 @@ func topicElect(c *cli.Context) error {
 		if c.Bool("unclean") {
 			s.AdviseOfBackup(c.App.ErrWriter)
 		}
-		result, err := s.Cluster.ElectLeaders(s.Ctx, partitions, c.Bool("unclean"))
+		result, err := moves.ElectLeaders(s.Ctx, s.Cluster, partitions, c.Bool("unclean"))
 		if err != nil {
 			return err
 		}

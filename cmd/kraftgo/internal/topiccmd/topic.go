@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/moves"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/bucketcmd"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
@@ -282,7 +283,7 @@ func topicAlter(c *cli.Context) error {
 	}
 	return connection.WithChange(c, func(s *connection.Session) error {
 		if c.IsSet("replicas") && (partitions > 0 || len(changes) > 0) { // a refusal must come before the other changes
-			if _, err := s.Cluster.PlanReplicas(s.Ctx, topics[0], c.Int("replicas"), newMinInSync(changes)); err != nil {
+			if _, err := moves.PlanReplicas(s.Ctx, s.Cluster, topics[0], c.Int("replicas"), newMinInSync(changes)); err != nil {
 				return err
 			}
 		}
@@ -324,12 +325,12 @@ func alterReplicas(c *cli.Context, s *connection.Session, topic string) error {
 	if err != nil {
 		return err
 	}
-	plan, err := s.Cluster.PlanReplicas(s.Ctx, topic, c.Int("replicas"), 0)
+	plan, err := moves.PlanReplicas(s.Ctx, s.Cluster, topic, c.Int("replicas"), 0)
 	if err != nil {
 		return err
 	}
 	options.IsPlanned = true
-	return s.Cluster.MoveReplicas(c.Context, plan.Assignments(), options, moving.Reporter(c, s, options))
+	return moves.MoveReplicas(c.Context, s.Cluster, plan.Assignments(), options, moving.Reporter(c, s, options))
 }
 
 func topicDelete(c *cli.Context) error {

@@ -8,8 +8,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/kraftgo/kraftgo/cluster/auth"
-	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
+	"github.com/kraftgo/kraftgo/cluster/operate/trim"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
@@ -53,12 +54,12 @@ func topicTrim(c *cli.Context) error {
 	}
 	connection.NoteDefaultProfile(c)
 	return connection.WithSession(c, func(s *connection.Session) error {
-		steps, err := s.Cluster.PlanTrim(s.Ctx, choice.Topic, until, choice.Partitions)
+		steps, err := trim.Plan(s.Ctx, s.Cluster, choice.Topic, until, choice.Partitions)
 		if err != nil {
 			return err
 		}
 		if c.Bool("execute") {
-			if err := s.Cluster.Trim(s.Ctx, steps); err != nil {
+			if err := trim.Apply(s.Ctx, s.Cluster, steps); err != nil {
 				return err
 			}
 		}
@@ -69,15 +70,15 @@ func topicTrim(c *cli.Context) error {
 			}
 		})
 		if c.Bool("execute") {
-			output.PrintNote(c, "trimmed topic %s by %s", choice.Topic, plural.Count(int(operate.TrimmedOffsets(steps)), "offset"))
+			output.PrintNote(c, "trimmed topic %s by %s", choice.Topic, plural.Count(int(trim.TrimmedOffsets(steps)), "offset"))
 		}
 		if err != nil || c.Bool("execute") {
 			return err
 		}
-		if err := s.Cluster.CheckAuthorized(s.Ctx, auth.Delete, auth.Topic, choice.Topic); err != nil {
+		if err := access.CheckAuthorized(s.Ctx, s.Cluster, auth.Delete, auth.Topic, choice.Topic); err != nil {
 			return err
 		}
-		output.PrintWarnings(c, s.Cluster.TrimWarnings(s.Ctx, steps))
+		output.PrintWarnings(c, trim.Warnings(s.Ctx, s.Cluster, steps))
 		fmt.Fprintln(c.App.ErrWriter, "nothing was deleted; --yes deletes the records")
 		return nil
 	})
