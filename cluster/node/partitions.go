@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/broker/placement"
-	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
-	"github.com/kraftgo/kraftgo/cluster/bucket/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/node/disks"
 	"github.com/kraftgo/kraftgo/cluster/peers/calls"
+	"github.com/kraftgo/kraftgo/cluster/remote/backup"
+	"github.com/kraftgo/kraftgo/cluster/remote/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/report/problems"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"

@@ -3,8 +3,8 @@ package node
 import (
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/bucket/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
+	"github.com/kraftgo/kraftgo/cluster/remote/bucketlink"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/storage/base/background"
 	"github.com/kraftgo/kraftgo/storage/bucket/store"

@@ -3,9 +3,9 @@ package node
 import (
 	"errors"
 
-	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
-	"github.com/kraftgo/kraftgo/cluster/bucket/tiering"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
+	"github.com/kraftgo/kraftgo/cluster/remote/backup"
+	"github.com/kraftgo/kraftgo/cluster/remote/tiering"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 	"github.com/kraftgo/kraftgo/storage/tier"
 	"github.com/kraftgo/kraftgo/storage/vfs"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/broker/settings"
-	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
+	"github.com/kraftgo/kraftgo/cluster/remote/backup"
 	"github.com/kraftgo/kraftgo/coordinator/shard"
 	"github.com/kraftgo/kraftgo/coordinator/transactions"
 	"github.com/kraftgo/kraftgo/coordinator/transactions/txn"

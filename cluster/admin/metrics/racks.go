@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kraftgo/kraftgo/cluster/bucket/bucketlink"
+	"github.com/kraftgo/kraftgo/cluster/remote/bucketlink"
 )
 
 func counterOf(name, help string, read func() int64) prometheus.Collector {

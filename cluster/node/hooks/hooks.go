@@ -10,8 +10,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/kraftgo/kraftgo/cluster/bucket/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
+	"github.com/kraftgo/kraftgo/cluster/remote/bucketlink"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
 	"github.com/kraftgo/kraftgo/storage/bucket"

@@ -11,11 +11,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/bucket/backup"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/backups"
 	"github.com/kraftgo/kraftgo/cluster/operate/health"
+	"github.com/kraftgo/kraftgo/cluster/remote/backup"
 	"github.com/kraftgo/kraftgo/cluster/report/backupstatus"
 	"github.com/kraftgo/kraftgo/storage/bucket"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kraftgo/kraftgo/cluster/bucket/bucketlink"
+	"github.com/kraftgo/kraftgo/cluster/remote/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"
 	"github.com/kraftgo/kraftgo/metadata/config"
 )

@@ -44,7 +44,7 @@
 //     two are restored to clusters of one to four nodes. Meanwhile topics are deleted and undeleted,
 //     restore points are marked and copied from, clocks jump, and nodes are killed between their
 //     requests to the bucket. In a third of these seeds ("no bucket"), one node may not use the bucket,
-//     or only read it. Separately, 'go test -tags explore ./cluster/bucket/backup' visits all states
+//     or only read it. Separately, 'go test -tags explore ./cluster/remote/backup' visits all states
 //     of two small models: of the instant of a restore point, and of commits and sweeps.
 //   - "mirror" is in a quarter of the seeds. A second cluster with its own faults mirrors all topics,
 //     and ends with a cut-over or failover. Its source goes silent, throttles, denies and elects

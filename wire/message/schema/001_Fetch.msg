@@ -18,7 +18,7 @@
 # a description of the leader's log with the records (package storage/logcopy). With
 # OFFSET_OUT_OF_RANGE, that field has the seed of a log with a tier, which needs level 4.
 # From level 6 on, a follower that sets ViaBucket may get a response that has only BucketObject,
-# which refers to the real one (package cluster/bucket/bucketlink).
+# which refers to the real one (package cluster/remote/bucketlink).
 api 1 Fetch 0-18 flexible 12+
 
 request

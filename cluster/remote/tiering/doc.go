@@ -1,5 +1,5 @@
 // Package tiering removes the local files of tiered topics when the bucket has their records. The backup
-// uploads them (package cluster/bucket/backup), and package storage/tier reads them back.
+// uploads them (package cluster/remote/backup), and package storage/tier reads them back.
 //
 // Each replica decides alone, by the rules in decide.go. It gives up a segment when:
 //
