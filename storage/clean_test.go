@@ -15,6 +15,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // compactedLog is a log with cleanup.policy=compact, and beside it what was written to it.
@@ -62,7 +63,7 @@ func (c *compactedLog) open() {
 func (c *compactedLog) append() {
 	c.t.Helper()
 	var b batch.Builder
-	b.Reset(batch.Template{Codec: batch.Codec(c.random.IntN(5)), ProducerID: wire.NoProducerID, ProducerEpoch: -1, BaseSequence: -1})
+	b.Reset(batch.Template{Codec: compress.Codec(c.random.IntN(5)), ProducerID: wire.NoProducerID, ProducerEpoch: -1, BaseSequence: -1})
 	first := c.log.End()
 	n := 1 + c.random.IntN(4)
 	for i := range n {

@@ -22,6 +22,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/schemas/schema"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // orderSchemas describe the same order in each format.
@@ -64,8 +65,8 @@ func measureValidation(program, dir string, runs int) (err error) {
 	fmt.Print("\n| records | off, us: min / median / max | id | full | id / off |\n|---|---|---|---|---|\n")
 	for _, c := range []struct {
 		format schema.Format
-		codec  batch.Codec
-	}{{schema.Avro, batch.CodecNone}, {schema.Protobuf, batch.CodecNone}, {schema.JSON, batch.CodecNone}, {schema.Avro, batch.CodecLZ4}} {
+		codec  compress.Codec
+	}{{schema.Avro, compress.None}, {schema.Protobuf, compress.None}, {schema.JSON, compress.None}, {schema.Avro, compress.LZ4}} {
 		var costs [3][]float64
 		var ratios []float64
 		size := 0
@@ -88,7 +89,7 @@ func measureValidation(program, dir string, runs int) (err error) {
 }
 
 // orderBatch returns a batch of 16 KiB before its compression, as Java's producer makes them by default.
-func orderBatch(format schema.Format, codec batch.Codec, id int32) (_ batch.Header, recordBytes int, _ error) {
+func orderBatch(format schema.Format, codec compress.Codec, id int32) (_ batch.Header, recordBytes int, _ error) {
 	s, err := compatibility.Parse(context.Background(), schema.Source{Format: format, Text: orderSchemas[format]})
 	var b batch.Builder
 	b.Reset(batch.Template{Codec: codec})
@@ -109,7 +110,7 @@ func orderBatch(format schema.Format, codec batch.Codec, id int32) (_ batch.Head
 }
 
 // validationCost writes to a new topic until the broker has used a second of CPU, and returns the microseconds for a record.
-func (b *broker) validationCost(client *kgo.Client, format schema.Format, codec batch.Codec, kind string) (_ float64, recordBytes int, _ error) {
+func (b *broker) validationCost(client *kgo.Client, format schema.Format, codec compress.Codec, kind string) (_ float64, recordBytes int, _ error) {
 	b.topics++
 	ctx, topic := context.Background(), fmt.Sprint("t", b.topics)
 	v, err := subjects.Through(client).Client().Register(ctx, topic+"-value", subjects.Schema{Type: string(format), Text: orderSchemas[format]}, false)

@@ -8,6 +8,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 const (
@@ -235,7 +236,7 @@ func (a *applier) applyBatches(raw []byte, cleanedTo wire.Offset) error {
 			return errors.Join(fmt.Errorf("%s-%d after %d: %w", a.opts.Topic, a.id.Partition, a.applied.Next, err), changes.Discard())
 		}
 		at = kv.Applied{Topic: a.id.Topic, Next: h.NextOffset(), Epoch: h.LeaderEpoch()}
-		if raw = rest; len(raw) > 0 && h.Codec() == batch.CodecNone {
+		if raw = rest; len(raw) > 0 && h.Codec() == compress.None {
 			continue
 		}
 		if err := a.commit(changes, at); err != nil {

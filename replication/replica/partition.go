@@ -20,7 +20,7 @@ type Settings struct {
 	LogAppendTime     bool  // message.timestamp.type
 	TimestampBeforeMs int64 // message.timestamp.before.max.ms
 	TimestampAfterMs  int64 // message.timestamp.after.max.ms
-	Codec             int8  // compression.type: a batch.Codec, or CodecProducer
+	Codec             int8  // compression.type: a compress.Codec, or CodecProducer
 	Level             int   // compression level of Codec
 	Compact           bool  // cleanup.policy has compact
 	Delete            bool  // cleanup.policy has delete

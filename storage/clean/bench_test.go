@@ -5,13 +5,14 @@ import (
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 const benchKeys = 100_000
 
 // benchLog returns a log to which benchKeys keys were written, and then every second of them again.
 // The result dirty is the offset at which the second round begins. Batches have about 16 KiB.
-func benchLog(t testing.TB, valueBytes int, codec batch.Codec) (l *testLog, dirty wire.Offset) {
+func benchLog(t testing.TB, valueBytes int, codec compress.Codec) (l *testLog, dirty wire.Offset) {
 	l = newTestLog(t)
 	value := make([]byte, valueBytes)
 	for i := range value {
@@ -48,7 +49,7 @@ func scanKeys(t testing.TB, l *testLog, dirty wire.Offset) *OffsetMap {
 
 // After the first batches, nothing is allocated for uncompressed ones.
 func TestCleaningAllocatesNothingPerBatch(t *testing.T) {
-	l, dirty := benchLog(t, 20, batch.CodecNone)
+	l, dirty := benchLog(t, 20, compress.None)
 	m := scanKeys(t, l, dirty)
 	f := NewFilter(m, Options{End: l.end, MaxPlainBytes: testPlainLimit})
 	s := NewScanner(NewOffsetMap(1<<20, Seed{}), 0, testPlainLimit)

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // FuzzAnyBytes calls ScanBatch and FilterBatch with any bytes as the batch. Both must return an
 // error or a right result. Half of the inputs get a right length and checksum first, since nearly
 // all inputs without these are refused at once.
 func FuzzAnyBytes(f *testing.F) {
-	for _, codec := range []batch.Codec{batch.CodecNone, batch.CodecGzip, batch.CodecSnappy, batch.CodecLZ4, batch.CodecZstd} {
+	for _, codec := range []compress.Codec{compress.None, compress.Gzip, compress.Snappy, compress.LZ4, compress.Zstd} {
 		l := newTestLog(f)
 		l.append(batch.Template{Codec: codec}, testRecord{key: []byte("a"), value: []byte("1")}, testRecord{key: []byte("a")})
 		l.append(batch.Template{Codec: codec, Idempotent: true, ProducerID: 1, Transactional: true}, testRecord{key: []byte("b")}, testRecord{})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // kafkaCleaning is a cleaning that Kafka made. testdata/KafkaCleaner.java.txt says what is
@@ -119,7 +120,7 @@ func compareBatches(t *testing.T, ours, theirs batch.Header, recordsOnly bool) e
 	if bytes.Equal(ours, theirs) {
 		return nil
 	}
-	if ours.Codec() == batch.CodecNone && !recordsOnly {
+	if ours.Codec() == compress.None && !recordsOnly {
 		return fmt.Errorf("got  % x\nwant % x", ours, theirs)
 	}
 	withoutSize := func(h batch.Header) []byte {

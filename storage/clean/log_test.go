@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 const testPlainLimit = 32 << 20
@@ -180,7 +181,7 @@ func (l *testLog) String() string {
 		if h.BaseSequence() != wire.NoSequence {
 			fmt.Fprintf(&b, " sequence=%d", h.BaseSequence())
 		}
-		if h.Codec() != batch.CodecNone {
+		if h.Codec() != compress.None {
 			fmt.Fprintf(&b, " %s", h.Codec())
 		}
 		if h.Transactional() && !h.Control() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 const testRetentionMs = 100
@@ -40,7 +41,7 @@ func newRandomLog(t tester) *randomLog { return &randomLog{testLog: newTestLog(t
 // appendData appends a batch of a random producer, with few keys, so that most records are replaced
 // at some time.
 func (m *randomLog) appendData(t *rapid.T) {
-	template := batch.Template{Codec: batch.Codec(rapid.IntRange(0, 4).Draw(t, "codec"))}
+	template := batch.Template{Codec: compress.Codec(rapid.IntRange(0, 4).Draw(t, "codec"))}
 	if rapid.IntRange(0, 9).Draw(t, "log append time") == 0 {
 		template.TimestampType, template.LogAppendTime = batch.LogAppendTime, m.now
 	}

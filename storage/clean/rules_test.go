@@ -9,6 +9,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // TestRules runs the scripts in testdata/rules. Each script has a log of its own, and these
@@ -107,8 +108,8 @@ func cleanCommand(t *testing.T, l *testLog, d *datadriven.TestData) string {
 	return out + "\n"
 }
 
-func parseCodec(t *testing.T, name string) batch.Codec {
-	for c := batch.CodecNone; c.Known(); c++ {
+func parseCodec(t *testing.T, name string) compress.Codec {
+	for c := compress.None; c.Known(); c++ {
 		if c.String() == name {
 			return c
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // These are the segments of the log that uniformLog returns.
@@ -407,10 +408,10 @@ func TestCheckAgreesWithTheStartAfterAKill(t *testing.T) {
 // Kafka writes some index entries that differ from those of kraftgo, and are right too.
 func TestKafkasOwnEntriesAreAccepted(t *testing.T) {
 	n := newNode(t, storage.Options{IndexInterval: 1})
-	n.produce(t, 1, 2, batch.CodecNone) // offsets 0 and 1
+	n.produce(t, 1, 2, compress.None) // offsets 0 and 1
 	n.endTransaction(t, 1, false)
 	n.append(t, batch.Template{}, 3, storage.FromClient)
-	n.produce(t, 2, 1, batch.CodecNone) // offset 6
+	n.produce(t, 2, 1, compress.None) // offset 6
 	n.endTransaction(t, 2, true)
 	n.stop(t)
 	const (

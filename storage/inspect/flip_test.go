@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/vfs"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // smallLog returns the directory of a node that was stopped in good order. Its log has two
@@ -20,19 +21,19 @@ func smallLog(t testing.TB) *vfs.Mem {
 	t.Helper()
 	n := newNode(t, storage.Options{SegmentBytes: 1024, IndexInterval: 150})
 	n.append(t, batch.Template{}, 2, storage.FromClient)
-	n.produce(t, 0, 3, batch.CodecNone)
-	n.produce(t, 1, 2, batch.CodecNone)
-	n.produce(t, 2, 1, batch.CodecZstd)
+	n.produce(t, 0, 3, compress.None)
+	n.produce(t, 1, 2, compress.None)
+	n.produce(t, 2, 1, compress.Zstd)
 	n.endTransaction(t, 1, false)
 	n.newLeader()
-	n.produce(t, 0, 2, batch.CodecNone)
-	n.produce(t, 1, 1, batch.CodecNone)
+	n.produce(t, 0, 2, compress.None)
+	n.produce(t, 1, 1, compress.None)
 	n.endTransaction(t, 1, true)
-	n.produce(t, 2, 3, batch.CodecGzip)
+	n.produce(t, 2, 3, compress.Gzip)
 	n.endTransaction(t, 2, false)
 	n.newLeader()
-	n.produce(t, 0, 1, batch.CodecNone)
-	n.produce(t, 1, 1, batch.CodecNone)
+	n.produce(t, 0, 1, compress.None)
+	n.produce(t, 1, 1, compress.None)
 	n.stop(t)
 	return n.fs
 }

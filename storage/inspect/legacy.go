@@ -22,8 +22,8 @@ func oldRecords(b []byte) ([]Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	codec := batch.Codec(b[messageAttributesAt] & 7)
-	if codec == batch.CodecNone {
+	codec := compress.Codec(b[messageAttributesAt] & 7)
+	if codec == compress.None {
 		return []Record{outer}, nil
 	}
 	set, err := compress.Decompress(nil, outer.Value, codec, maxPlainBytes)

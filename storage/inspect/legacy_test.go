@@ -16,7 +16,7 @@ import (
 const oldFile = "/d/t-0/00000000000000000000.log"
 
 // message returns a message of format 0 or 1.
-func message(magic byte, codec batch.Codec, offset, timestamp int64, key, value []byte) []byte {
+func message(magic byte, codec compress.Codec, offset, timestamp int64, key, value []byte) []byte {
 	be := binary.BigEndian
 	b := be.AppendUint64(nil, uint64(offset))
 	b = append(b, make([]byte, 8)...) // length and checksum
@@ -37,7 +37,7 @@ func message(magic byte, codec batch.Codec, offset, timestamp int64, key, value 
 }
 
 // compressed returns a compressed message with the given ones in it.
-func compressed(t *testing.T, magic byte, codec batch.Codec, offset, timestamp int64, inner ...[]byte) []byte {
+func compressed(t *testing.T, magic byte, codec compress.Codec, offset, timestamp int64, inner ...[]byte) []byte {
 	t.Helper()
 	b, err := compress.Compress(nil, []byte(strings.Join(toStrings(inner), "")), codec, compress.DefaultLevel)
 	if err != nil {
@@ -58,10 +58,10 @@ func toStrings(list [][]byte) []string {
 func oldSegment(t *testing.T) []byte {
 	t.Helper()
 	return []byte(strings.Join(toStrings([][]byte{
-		message(0, batch.CodecNone, 0, 0, []byte("k"), []byte("plain")),
-		compressed(t, 0, batch.CodecGzip, 2, 0, message(0, batch.CodecNone, 1, 0, nil, []byte("one")), message(0, batch.CodecNone, 2, 0, nil, []byte("two"))),
-		message(1, batch.CodecNone, 3, 1500, nil, nil),
-		compressed(t, 1, batch.CodecSnappy, 6, 1700, message(1, batch.CodecNone, 0, 1600, []byte("a"), []byte("four")), message(1, batch.CodecNone, 2, 1700, []byte("c"), []byte("six"))),
+		message(0, compress.None, 0, 0, []byte("k"), []byte("plain")),
+		compressed(t, 0, compress.Gzip, 2, 0, message(0, compress.None, 1, 0, nil, []byte("one")), message(0, compress.None, 2, 0, nil, []byte("two"))),
+		message(1, compress.None, 3, 1500, nil, nil),
+		compressed(t, 1, compress.Snappy, 6, 1700, message(1, compress.None, 0, 1600, []byte("a"), []byte("four")), message(1, compress.None, 2, 1700, []byte("c"), []byte("six"))),
 	}), ""))
 }
 
@@ -129,7 +129,7 @@ func TestRepairOfOldFormats(t *testing.T) {
 	fsys := loadDirectory(t, kafkaClean)
 	var segment []byte
 	for i := range int64(600) {
-		segment = append(segment, message(1, batch.CodecNone, i, 1500+i, []byte("key"), []byte("value"))...)
+		segment = append(segment, message(1, compress.None, i, 1500+i, []byte("key"), []byte("value"))...)
 	}
 	if err := errors.Join(fsys.Mkdir("/d/t-0"), vfs.WriteFile(fsys, "/d/t-0/partition.metadata", []byte("version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAQ")),
 		vfs.WriteFile(fsys, oldFile, segment), vfs.WriteFile(fsys, strings.TrimSuffix(oldFile, ".log")+".index", []byte("12345678"))); err != nil {

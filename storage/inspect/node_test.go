@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/wal"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // orders is the replica that tests write to.
@@ -131,7 +132,7 @@ func (n *node) appendBatch(t anyTest, h batch.Header, origin storage.Origin) {
 }
 
 // produce appends a batch of one of the producers.
-func (n *node) produce(t anyTest, number, records int, codec batch.Codec) {
+func (n *node) produce(t anyTest, number, records int, codec compress.Codec) {
 	t.Helper()
 	p := &n.producers[number]
 	n.append(t, batch.Template{Codec: codec, Idempotent: true, ProducerID: wire.ProducerID(number), ProducerEpoch: p.epoch, BaseSequence: p.sequence, Transactional: number > 0}, records, storage.FromClient)
@@ -238,7 +239,7 @@ func TestCheckAgreesWithTheNextStart(t *testing.T) {
 				n.append(t, batch.Template{}, rapid.IntRange(1, 4).Draw(t, "records"), storage.FromClient)
 			},
 			"produce": func(t *rapid.T) {
-				n.produce(t, rapid.IntRange(0, 2).Draw(t, "producer"), rapid.IntRange(1, 4).Draw(t, "records"), rapid.SampledFrom([]batch.Codec{batch.CodecNone, batch.CodecZstd}).Draw(t, "codec"))
+				n.produce(t, rapid.IntRange(0, 2).Draw(t, "producer"), rapid.IntRange(1, 4).Draw(t, "records"), rapid.SampledFrom([]compress.Codec{compress.None, compress.Zstd}).Draw(t, "codec"))
 			},
 			"end": func(t *rapid.T) {
 				n.endTransaction(t, rapid.IntRange(1, 2).Draw(t, "producer"), rapid.Bool().Draw(t, "commit"))

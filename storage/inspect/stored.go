@@ -9,6 +9,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // noOffset stands for an unknown offset.
@@ -107,7 +108,7 @@ func (r *reader) headAt(position int64) (s storedBatch, err error) {
 		s.last = wire.Offset(binary.BigEndian.Uint64(b))
 		s.base = s.last
 		s.crc, s.attributes = binary.BigEndian.Uint32(b[messageCRCAt:]), int16(b[messageAttributesAt])
-		if s.codec() != batch.CodecNone {
+		if s.codec() != compress.None {
 			s.base = noOffset
 		}
 	default:
@@ -123,7 +124,7 @@ func (r *reader) headAt(position int64) (s storedBatch, err error) {
 }
 
 // codec returns how the records are compressed.
-func (s *storedBatch) codec() batch.Codec { return batch.Codec(s.attributes & 7) }
+func (s *storedBatch) codec() compress.Codec { return compress.Codec(s.attributes & 7) }
 
 // checkCRC compares the checksum of a batch with its bytes.
 func (r *reader) checkCRC(s *storedBatch) error {

@@ -17,7 +17,7 @@ var ErrFull = errors.New("batch: too large for the format")
 
 // Template has the header fields of the batch that a [Builder] writes.
 type Template struct {
-	Codec Codec
+	Codec compress.Codec
 	// Level is the codec's compression level. 0 stands for its default.
 	Level         int
 	TimestampType TimestampType
@@ -45,7 +45,7 @@ type Template struct {
 type Builder struct {
 	template   Template
 	buf        []byte // header and uncompressed records
-	compressed []byte // header and compressed records; unused if the codec is CodecNone
+	compressed []byte // header and compressed records; unused if the codec is compress.None
 	count      int32  // of the records in buf
 	// baseTimestamp is the time of the first record, and maxTimestamp the largest of all records.
 	baseTimestamp, maxTimestamp wire.Timestamp
@@ -124,7 +124,7 @@ func (b *Builder) SizeWith(timestamp wire.Timestamp, key, value []byte, headers 
 // allowed. Its last offset is one below its base offset.
 func (b *Builder) Finish() (Header, error) {
 	out := b.buf
-	if b.template.Codec != CodecNone {
+	if b.template.Codec != compress.None {
 		level := b.template.Level
 		if level == 0 {
 			level = compress.DefaultLevel

@@ -34,7 +34,7 @@ type Expanded struct {
 // release large batches. So the caller must release one batch before it expands the next. Otherwise
 // two goroutines could wait for each other forever.
 func (h Header) Expand(limit int) (Expanded, error) {
-	if h.Codec() == CodecNone {
+	if h.Codec() == compress.None {
 		return Expanded{Records: h.Records()}, nil
 	}
 	buffer := borrowScratch()
@@ -65,7 +65,7 @@ func (e Expanded) Release() {
 type Rewriter struct {
 	original      Header
 	buf           []byte // header and uncompressed records
-	compressed    []byte // header and compressed records; unused if the codec is CodecNone
+	compressed    []byte // header and compressed records; unused if the codec is compress.None
 	count         int32  // of the records in buf
 	hasHorizon    bool   // baseTimestamp is the delete horizon
 	baseTimestamp wire.Timestamp
@@ -121,8 +121,8 @@ func (w *Rewriter) Finish() (Header, error) {
 	out, codec := w.buf, w.original.Codec()
 	switch {
 	case w.count == 0:
-		codec, w.hasHorizon, w.baseTimestamp = CodecNone, false, wire.NoTimestamp
-	case codec != CodecNone:
+		codec, w.hasHorizon, w.baseTimestamp = compress.None, false, wire.NoTimestamp
+	case codec != compress.None:
 		var err error
 		w.compressed = append(w.compressed[:0], w.buf[:HeaderSize]...)
 		if w.compressed, err = compress.Compress(w.compressed, w.buf[HeaderSize:], codec, compress.DefaultLevel); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // ControlType is the kind of a control batch.
@@ -76,7 +77,7 @@ func ParseControlKey(key []byte) (ControlType, error) {
 // ParseControl returns the type and the value of the first record of a control batch. h must be a
 // whole batch.
 func ParseControl(h Header) (t ControlType, value []byte, err error) {
-	if !h.Control() || h.Codec() != CodecNone {
+	if !h.Control() || h.Codec() != compress.None {
 		return 0, nil, fmt.Errorf("%w: no control batch, or a compressed one", ErrRecords)
 	}
 	var r Record

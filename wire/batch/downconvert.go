@@ -62,10 +62,10 @@ func ToLegacy(dst, batches []byte, magic int8, start wire.Offset, limit int) ([]
 func appendLegacy(dst []byte, h Header, magic int8, start wire.Offset, limit int) ([]byte, error) {
 	codec := h.Codec()
 	switch {
-	case codec > CodecZstd:
+	case codec > compress.Zstd:
 		return dst, ErrNoOldForm
-	case codec == CodecZstd:
-		codec = CodecGzip
+	case codec == compress.Zstd:
+		codec = compress.Gzip
 	}
 	// The records stay expanded until the messages are compressed, so that these are within the budget too.
 	expanded, err := h.Expand(limit)
@@ -74,17 +74,17 @@ func appendLegacy(dst []byte, h Header, magic int8, start wire.Offset, limit int
 	}
 	defer expanded.Release()
 	set := dst
-	if codec != CodecNone {
+	if codec != compress.None {
 		buffer := borrowScratch()
 		defer buffer.release()
 		set = buffer.b
 		defer func() { buffer.b = set[:0] }() // set may have grown into a larger buffer, which the pool then gets
 	}
-	w := legacyWriter{magic: magic, relative: magic == 1 && codec != CodecNone, attributes: 0, maxTimestamp: wire.NoTimestamp}
+	w := legacyWriter{magic: magic, relative: magic == 1 && codec != compress.None, attributes: 0, maxTimestamp: wire.NoTimestamp}
 	if magic == 1 && h.TimestampType() == LogAppendTime {
 		w.attributes = timestampTypeBit
 	}
-	if codec != CodecNone {
+	if codec != compress.None {
 		most := len(expanded.Records) + int(max(h.Count(), 0))*(Overhead+messageOverhead1)
 		set = slices.Grow(set, min(most, limit))
 	}
@@ -94,14 +94,14 @@ func appendLegacy(dst []byte, h Header, magic int8, start wire.Offset, limit int
 		if r.Offset >= start {
 			set, err = w.appendMessage(set, &r)
 		}
-		if err == nil && codec != CodecNone && len(set) > limit {
+		if err == nil && codec != compress.None && len(set) > limit {
 			err = fmt.Errorf("%w: the messages have more than %d bytes", compress.ErrTooLarge, limit)
 		}
 	}
 	if err = errors.Join(err, it.Err()); err != nil {
 		return dst, err
 	}
-	if codec == CodecNone {
+	if codec == compress.None {
 		return set, nil
 	}
 	if w.count == 0 {
@@ -154,14 +154,14 @@ func (w *legacyWriter) appendHead(set []byte, offset wire.Offset, attributes byt
 
 // wrap appends set to dst as one compressed message, which has the offset of the last record in
 // the set.
-func (w *legacyWriter) wrap(dst, set []byte, codec Codec) ([]byte, error) {
+func (w *legacyWriter) wrap(dst, set []byte, codec compress.Codec) ([]byte, error) {
 	at := len(dst)
 	out := w.appendHead(dst, w.lastOffset, w.attributes|byte(codec), w.maxTimestamp)
 	out = wire.AppendNullableBytes(out, nil, false)
 	valueLengthAt := len(out)
 	out = append(out, 0, 0, 0, 0)
 	var err error
-	if w.magic == 0 && codec == CodecLZ4 {
+	if w.magic == 0 && codec == compress.LZ4 {
 		out, err = compress.CompressLegacyLZ4(out, set, compress.DefaultLevel)
 	} else {
 		out, err = compress.Compress(out, set, codec, compress.DefaultLevel)

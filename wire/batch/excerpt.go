@@ -8,6 +8,7 @@ import (
 	"sort"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // Index has the uncompressed records of a batch, and finds them by their offsets. Any goroutine may use it.
@@ -32,7 +33,7 @@ func NewIndex(h Header, limit int) (*Index, error) {
 	}
 	defer expanded.Release()
 	x := &Index{header: bytes.Clone(h[:HeaderSize]), plain: expanded.Records}
-	if h.Codec() != CodecNone {
+	if h.Codec() != compress.None {
 		x.plain = bytes.Clone(x.plain)
 	}
 	it, next := h.Iterate(x.plain), place{}

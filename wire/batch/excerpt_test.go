@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 func TestAnExcerptHasExactlyTheWantedRecords(t *testing.T) {
@@ -55,7 +56,7 @@ func TestAnExcerptHasExactlyTheWantedRecords(t *testing.T) {
 }
 
 func TestADamagedBatchHasNoIndex(t *testing.T) {
-	h := batchOfSizes(t, CodecNone, 10, 10)
+	h := batchOfSizes(t, compress.None, 10, 10)
 	h[len(h)-10] ^= 1
 	if _, err := NewIndex(h, plainLimit); err == nil {
 		t.Error("got an index, whose excerpts would have sound checksums")
@@ -64,7 +65,7 @@ func TestADamagedBatchHasNoIndex(t *testing.T) {
 
 func FuzzExcerpt(f *testing.F) {
 	for _, codec := range everyCodec {
-		f.Add([]byte(build(f, Template{Codec: codec}, kafkaRecords(2, CodecNone, 0))), uint8(1), uint8(2))
+		f.Add([]byte(build(f, Template{Codec: codec}, kafkaRecords(2, compress.None, 0))), uint8(1), uint8(2))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte, skipped, count uint8) {
 		h, err := Parse(raw)

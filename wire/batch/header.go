@@ -68,18 +68,6 @@ const (
 	Magic = 2
 )
 
-// Codec is the compression method of a batch's records.
-type Codec = compress.Codec
-
-// The codecs, as the lowest three bits of the attributes.
-const (
-	CodecNone   = compress.None
-	CodecGzip   = compress.Gzip
-	CodecSnappy = compress.Snappy
-	CodecLZ4    = compress.LZ4
-	CodecZstd   = compress.Zstd
-)
-
 // TimestampType says whether the producer or the broker has set a batch's timestamps.
 type TimestampType uint8
 
@@ -201,7 +189,7 @@ func (h Header) Attributes() int16 { return int16(binary.BigEndian.Uint16(h[attr
 
 // Codec returns the compression method of the records. Its number may be unknown (see
 // [Codec.Known]).
-func (h Header) Codec() Codec { return Codec(h[attributesAt+1] & codecMask) }
+func (h Header) Codec() compress.Codec { return compress.Codec(h[attributesAt+1] & codecMask) }
 
 // TimestampType returns whether the producer or the broker has set the timestamps.
 func (h Header) TimestampType() TimestampType {

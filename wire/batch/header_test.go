@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // sample returns a batch for tests of the header, whose fields all differ. It has the offsets 100
@@ -20,7 +21,7 @@ func sample(t testing.TB) []byte {
 	binary.BigEndian.PutUint32(b[8:], uint32(HeaderSize-Overhead+len(record)))
 	binary.BigEndian.PutUint32(b[12:], 9)
 	b[16] = 2
-	binary.BigEndian.PutUint16(b[21:], timestampTypeBit|transactionalBit|uint16(CodecZstd))
+	binary.BigEndian.PutUint16(b[21:], timestampTypeBit|transactionalBit|uint16(compress.Zstd))
 	binary.BigEndian.PutUint32(b[23:], 4)
 	binary.BigEndian.PutUint64(b[27:], 1000)
 	binary.BigEndian.PutUint64(b[35:], 2000)
@@ -43,7 +44,7 @@ func TestHeaderFields(t *testing.T) {
 		t.Errorf("got offsets %d to %d, next offset %d, leader epoch %d, format %d; want offsets 100 to 104, next offset 105, leader epoch 9, format 2",
 			h.BaseOffset(), h.LastOffset(), h.NextOffset(), h.LeaderEpoch(), h.Magic())
 	}
-	if h.Codec() != CodecZstd || h.TimestampType() != LogAppendTime || !h.Transactional() || h.Control() || h.HasDeleteHorizon() {
+	if h.Codec() != compress.Zstd || h.TimestampType() != LogAppendTime || !h.Transactional() || h.Control() || h.HasDeleteHorizon() {
 		t.Errorf("attributes %x are decoded wrongly; want zstd, log append time, and transactional", h.Attributes())
 	}
 	if h.BaseTimestamp() != 1000 || h.MaxTimestamp() != 2000 || h.ProducerID() != 3 || h.ProducerEpoch() != 1 || h.Count() != 5 {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // kafkaTime is the time of the records that testdata/KafkaBatches.java.txt writes, and
@@ -23,9 +24,9 @@ const (
 // kafkaRecords returns the records that testdata/KafkaBatches.java.txt writes to the files in
 // testdata. Format 0 and 1 have no headers, and format 0 has no timestamps. With a codec, the last
 // record is larger. base is the offset of the first record.
-func kafkaRecords(magic int, codec Codec, base wire.Offset) []decodedRecord {
+func kafkaRecords(magic int, codec compress.Codec, base wire.Offset) []decodedRecord {
 	size := 140000
-	if codec == CodecNone {
+	if codec == compress.None {
 		size = 300
 	}
 	big := make([]byte, size)
@@ -150,12 +151,12 @@ func TestReadsMessageSetsWrittenByKafka(t *testing.T) {
 
 // Without a codec, there is only one way to write a batch: Kafka's bytes and ours must be equal.
 func TestWritesWhatKafkaWrites(t *testing.T) {
-	ours := build(t, Template{BaseOffset: 100, LeaderEpoch: -1}, kafkaRecords(2, CodecNone, 100))
+	ours := build(t, Template{BaseOffset: 100, LeaderEpoch: -1}, kafkaRecords(2, compress.None, 100))
 	if theirs := golden(t, "v2-none.bin"); !bytes.Equal(ours, theirs) {
 		t.Errorf("got  % x\nwant % x", ours, theirs)
 	}
 	ours = build(t, Template{Idempotent: true, ProducerID: 4711, ProducerEpoch: 3, BaseSequence: 40, Transactional: true},
-		kafkaRecords(2, CodecNone, 0))
+		kafkaRecords(2, compress.None, 0))
 	if theirs := golden(t, "v2-producer.bin"); !bytes.Equal(ours, theirs) {
 		t.Errorf("with a producer: got  % x\nwant % x", ours, theirs)
 	}
@@ -166,7 +167,7 @@ func TestWritesWhatKafkaWrites(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if codec == CodecNone && !bytes.Equal(ours, theirs) {
+			if codec == compress.None && !bytes.Equal(ours, theirs) {
 				t.Errorf("format %d: got  % x\nwant % x", magic, ours, theirs)
 			}
 			if err := compareRecords(kafkaRecords(int(magic), codec, 100), legacyRecords(t, ours)); err != nil {
@@ -176,7 +177,7 @@ func TestWritesWhatKafkaWrites(t *testing.T) {
 			// in format 1) and length of the key, which is null. The compressed bytes after these
 			// fields may differ.
 			head := messageTimestampAt + 8*int(magic) + 4
-			if codec != CodecNone && !bytes.Equal(ours[messageMagicAt:head], theirs[messageMagicAt:head]) {
+			if codec != compress.None && !bytes.Equal(ours[messageMagicAt:head], theirs[messageMagicAt:head]) {
 				t.Errorf("format %d, %s: compressed message begins with % x, want % x", magic, codec, ours[:head], theirs[:head])
 			}
 		}

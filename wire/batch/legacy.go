@@ -35,7 +35,7 @@ type message struct {
 	key, value []byte
 }
 
-func (m *message) codec() Codec { return Codec(m.attributes & codecMask) }
+func (m *message) codec() compress.Codec { return compress.Codec(m.attributes & codecMask) }
 
 // hasLogAppendTime reports whether the broker has set the timestamp. Format 0 has no timestamps.
 func (m *message) hasLogAppendTime() bool { return m.magic > 0 && m.attributes&timestampTypeBit != 0 }
@@ -107,10 +107,10 @@ func parseMessage(entry []byte) (m message, err error) {
 // verifies the checksums of the inner messages. The caller has verified the checksum of m. It
 // releases buffer when it has compressed its own copy of the records, which so is within the budget too.
 func visitMessages(m *message, buffer *scratch, limit int, visit func(r *Record) error) error {
-	if m.codec() == CodecNone {
+	if m.codec() == compress.None {
 		return visit(&Record{Offset: m.offset, Timestamp: m.timestamp, Key: m.key, Value: m.value})
 	}
-	if m.codec() > CodecLZ4 {
+	if m.codec() > compress.LZ4 {
 		return fmt.Errorf("%w: format %d has no %s", compress.ErrCodec, m.magic, m.codec())
 	}
 	if m.value == nil {
@@ -161,11 +161,11 @@ func innerShift(m *message, set []byte) (wire.Offset, error) {
 			}
 			return 0, err
 		}
-		switch inner := Codec(entry[messageAttrsAt] & codecMask); {
+		switch inner := compress.Codec(entry[messageAttrsAt] & codecMask); {
 		case int8(entry[messageMagicAt]) != m.magic:
 			return 0, fmt.Errorf("%w: compressed message magic %d does not match wrapper magic %d", ErrRecords,
 				int8(entry[messageMagicAt]), m.magic)
-		case inner != CodecNone:
+		case inner != compress.None:
 			return 0, fmt.Errorf("%w: message %d within a compressed one is compressed (%s)", ErrRecords, count, inner)
 		}
 		last, rest = wire.Offset(binary.BigEndian.Uint64(entry)), following

@@ -11,13 +11,13 @@ import (
 func TestToLegacyStartsAtTheOffset(t *testing.T) {
 	for _, codec := range legacyCodecs {
 		for magic := range int8(2) {
-			h := build(t, Template{Codec: codec, BaseOffset: 100}, kafkaRecords(2, CodecNone, 100))
+			h := build(t, Template{Codec: codec, BaseOffset: 100}, kafkaRecords(2, compress.None, 100))
 			for start := wire.Offset(99); start < 105; start++ {
 				set, err := ToLegacy([]byte("before"), h, magic, start, plainLimit)
 				if err != nil || string(set[:6]) != "before" {
 					t.Fatalf("%s, format %d, from %d: ToLegacy returned %q, %v; want \"before\" with the converted messages after it", codec, magic, start, set, err)
 				}
-				want := kafkaRecords(int(magic), CodecNone, 100)
+				want := kafkaRecords(int(magic), compress.None, 100)
 				for len(want) > 0 && want[0].Offset < start {
 					want = want[1:]
 				}
@@ -37,13 +37,13 @@ func TestToLegacySkipsMarkersAndACutEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	data := build(t, Template{}, kafkaRecords(2, CodecNone, 0))
+	data := build(t, Template{}, kafkaRecords(2, compress.None, 0))
 	fetched := append(append(append([]byte{}, marker...), data...), data[:70]...)
 	set, err := ToLegacy(nil, fetched, 1, 0, plainLimit)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := compareRecords(kafkaRecords(1, CodecNone, 0), legacyRecords(t, set)); err != nil {
+	if err := compareRecords(kafkaRecords(1, compress.None, 0), legacyRecords(t, set)); err != nil {
 		t.Error(err)
 	}
 }
@@ -51,23 +51,23 @@ func TestToLegacySkipsMarkersAndACutEnd(t *testing.T) {
 // The old formats do not have zstd. Consumers that know only an old format must still be able to
 // read a topic with zstd batches.
 func TestToLegacyMakesGzipOfZstd(t *testing.T) {
-	zstd := build(t, Template{Codec: CodecZstd}, kafkaRecords(2, CodecNone, 0))
+	zstd := build(t, Template{Codec: compress.Zstd}, kafkaRecords(2, compress.None, 0))
 	for _, magic := range []int8{0, 1} {
 		set, err := ToLegacy(nil, zstd, magic, 0, plainLimit)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if codec := Codec(set[messageAttrsAt] & codecMask); codec != CodecGzip {
+		if codec := compress.Codec(set[messageAttrsAt] & codecMask); codec != compress.Gzip {
 			t.Errorf("format %d is compressed by %s, want gzip", magic, codec)
 		}
-		if err := compareRecords(kafkaRecords(int(magic), CodecNone, 0), legacyRecords(t, set)); err != nil {
+		if err := compareRecords(kafkaRecords(int(magic), compress.None, 0), legacyRecords(t, set)); err != nil {
 			t.Errorf("format %d: %v", magic, err)
 		}
 	}
 }
 
 func TestConversionRefusesRecordsOverTheLimit(t *testing.T) {
-	bomb := build(t, Template{Codec: CodecGzip}, []decodedRecord{{0, 0, nil, make([]byte, 1<<20), nil}})
+	bomb := build(t, Template{Codec: compress.Gzip}, []decodedRecord{{0, 0, nil, make([]byte, 1<<20), nil}})
 	if _, err := ToLegacy(nil, bomb, 1, 0, 1000); !errors.Is(err, compress.ErrTooLarge) {
 		t.Errorf("ToLegacy returned %v, want ErrTooLarge", err)
 	}
@@ -94,13 +94,13 @@ func TestCompressedMessageWithOffsetZero(t *testing.T) {
 	for i := range 8 {
 		set[i] = 0
 	}
-	if err := compareRecords(kafkaRecords(1, CodecGzip, 0), legacyRecords(t, set)); err != nil {
+	if err := compareRecords(kafkaRecords(1, compress.Gzip, 0), legacyRecords(t, set)); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestMalformedMessagesAreErrors(t *testing.T) {
-	nested := func(magic int8, codec Codec, set []byte) []byte {
+	nested := func(magic int8, codec compress.Codec, set []byte) []byte {
 		w := legacyWriter{magic: magic}
 		out, err := w.wrap(nil, set, codec)
 		if err != nil {
@@ -108,7 +108,7 @@ func TestMalformedMessagesAreErrors(t *testing.T) {
 		}
 		return out
 	}
-	null := (&legacyWriter{magic: 1}).appendHead(nil, 0, byte(CodecGzip), 0)
+	null := (&legacyWriter{magic: 1}).appendHead(nil, 0, byte(compress.Gzip), 0)
 	null = wire.AppendNullableBytes(wire.AppendNullableBytes(null, nil, false), nil, false)
 	finishMessage(null)
 	corrupt := golden(t, "v1-none.bin")
@@ -118,12 +118,12 @@ func TestMalformedMessagesAreErrors(t *testing.T) {
 		want error
 	}{
 		"null value":        {null, ErrRecords},
-		"nothing within":    {nested(1, CodecGzip, nil), ErrRecords},
-		"compressed twice":  {nested(1, CodecGzip, golden(t, "v1-gzip.bin")), ErrRecords},
-		"formats mixed":     {nested(1, CodecGzip, golden(t, "v0-none.bin")), ErrRecords},
-		"inner checksum":    {nested(1, CodecGzip, corrupt), ErrCRC},
+		"nothing within":    {nested(1, compress.Gzip, nil), ErrRecords},
+		"compressed twice":  {nested(1, compress.Gzip, golden(t, "v1-gzip.bin")), ErrRecords},
+		"formats mixed":     {nested(1, compress.Gzip, golden(t, "v0-none.bin")), ErrRecords},
+		"inner checksum":    {nested(1, compress.Gzip, corrupt), ErrCRC},
 		"outer checksum":    {corrupt, ErrCRC},
-		"zstd":              {nested(1, CodecZstd, golden(t, "v1-none.bin")), compress.ErrCodec},
+		"zstd":              {nested(1, compress.Zstd, golden(t, "v1-none.bin")), compress.ErrCodec},
 		"cut":               {golden(t, "v1-none.bin")[:60], ErrShort},
 		"batch of format 2": {golden(t, "v2-none.bin"), ErrMagic},
 	} {

@@ -1,6 +1,9 @@
 package batch
 
-import "github.com/kraftgo/kraftgo/wire"
+import (
+	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/compress"
+)
 
 // FirstAtOrAfter returns the offset and the time of the first record of h with an offset >=
 // minOffset and a time >= timestamp. found is false if there is none. h must have the whole batch,
@@ -45,7 +48,7 @@ func (h Header) forEachTime(limit int, visit func(o wire.Offset, t wire.Timestam
 // for other batches.
 func (h Header) forEachRecord(limit int, visit func(r *Record) bool) error {
 	plain := h.Records()
-	if h.Codec() != CodecNone {
+	if h.Codec() != compress.None {
 		buffer := borrowScratch()
 		defer buffer.release()
 		var err error

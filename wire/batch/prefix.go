@@ -1,12 +1,16 @@
 package batch
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/kraftgo/kraftgo/wire/compress"
+)
 
 // SharedPrefix returns the five bytes with which the values of all records begin, or with isOfKeys their keys. Null ones do not
 // count. ok is false if there are no such bytes, if the batch is compressed or malformed, or if a record has a header whose
 // name begins with two underscores. It is several times as fast as [Header.EachRecord].
 func (h Header) SharedPrefix(isOfKeys bool) (prefix [5]byte, ok bool) {
-	if h.Codec() != CodecNone {
+	if h.Codec() != compress.None {
 		return prefix, false
 	}
 	for plain := h.Records(); len(plain) > 0; {

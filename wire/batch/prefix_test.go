@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // slowSharedPrefix is SharedPrefix for a well-formed batch.
@@ -49,7 +50,7 @@ func FuzzSharedPrefix(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, raw []byte, isOfKeys bool) {
 		h, _, err := Next(raw)
-		if err != nil || h.Codec() != CodecNone {
+		if err != nil || h.Codec() != compress.None {
 			return
 		}
 		got, ok := h.SharedPrefix(isOfKeys)

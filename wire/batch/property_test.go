@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // drawBytes draws bytes, which may be empty or null.
@@ -58,7 +59,7 @@ func TestValidateKeepsTheRecordsOfAnyBatch(t *testing.T) {
 		if err := compareRecords(want, unpack(t, got.Batch)); err != nil {
 			rt.Fatal(err)
 		}
-		if codec == CodecNone {
+		if codec == compress.None {
 			compareKmsg(rt, h, want)
 		}
 	})
@@ -129,7 +130,7 @@ func TestConversionToLegacyAndBack(t *testing.T) {
 
 // walk and Iterator both parse records, and must agree on every input.
 func FuzzRecords(f *testing.F) {
-	f.Add(int32(4), []byte(build(f, Template{}, kafkaRecords(2, CodecNone, 0)).Records()))
+	f.Add(int32(4), []byte(build(f, Template{}, kafkaRecords(2, compress.None, 0)).Records()))
 	f.Add(int32(0), []byte{})
 	f.Add(int32(1), []byte{14, 0, 0, 0, 1, 1, 2, 0})
 	f.Fuzz(func(t *testing.T, count int32, plain []byte) {
@@ -165,18 +166,18 @@ func FuzzRecords(f *testing.F) {
 // rewriting it.
 func FuzzValidate(f *testing.F) {
 	for _, codec := range everyCodec {
-		f.Add([]byte(build(f, Template{Codec: codec}, kafkaRecords(2, CodecNone, 0))), byte(codec))
+		f.Add([]byte(build(f, Template{Codec: codec}, kafkaRecords(2, compress.None, 0))), byte(codec))
 	}
 	f.Add(golden(f, "v0-lz4.bin"), byte(0xff))
 	f.Add(golden(f, "v1-none.bin"), byte(0xf8))
-	unreadable := build(f, Template{Codec: CodecGzip}, []decodedRecord{{Timestamp: clientOptions().Now + 1}})
+	unreadable := build(f, Template{Codec: compress.Gzip}, []decodedRecord{{Timestamp: clientOptions().Now + 1}})
 	unreadable[HeaderSize]++
 	f.Add([]byte(unreadable), byte(0x40))
 	f.Fuzz(func(t *testing.T, b []byte, flags byte) {
 		b = bytes.Clone(b) // Validate changes it, and the fuzzer must save the input as it was
 		o := clientOptions()
 		o.MaxPlainBytes = 1 << 20
-		o.Codec, o.Recompress, o.Compacted = Codec(flags%5), flags&8 != 0, flags&16 != 0
+		o.Codec, o.Recompress, o.Compacted = compress.Codec(flags%5), flags&8 != 0, flags&16 != 0
 		o.DeepCompressed, o.TimestampType = flags&32 != 0, TimestampType(flags>>6&1)
 		if flags&128 != 0 {
 			o.ProduceVersion = 2
@@ -195,7 +196,7 @@ func FuzzValidate(f *testing.F) {
 		if h.CheckCRC() != nil || h.Size() != len(h) || h.BaseOffset() != 0 || h.LastOffsetDelta() != h.Count()-1 || h.Count() < 1 {
 			t.Fatalf("Validate accepted a batch whose header does not fit its content: % x", []byte(h))
 		}
-		if o.DeepCompressed || h.Codec() == CodecNone {
+		if o.DeepCompressed || h.Codec() == compress.None {
 			plain, err := h.Plain(nil, 1<<20)
 			if err != nil {
 				t.Fatal(err)

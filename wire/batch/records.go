@@ -103,7 +103,7 @@ func (h Header) Iterate(plain []byte) Iterator {
 // scratch[:0]. If they have more than limit bytes then, the error wraps [compress.ErrTooLarge].
 // That memory is outside of the shared budget: a node uses [Header.Expand] or [Header.EachRecord].
 func (h Header) Plain(scratch []byte, limit int) ([]byte, error) {
-	if h.Codec() == CodecNone {
+	if h.Codec() == compress.None {
 		return h.Records(), nil
 	}
 	return compress.Decompress(scratch[:0], h.Records(), h.Codec(), limit)

@@ -10,7 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
-var everyCodec = []Codec{CodecNone, CodecGzip, CodecSnappy, CodecLZ4, CodecZstd}
+var everyCodec = []compress.Codec{compress.None, compress.Gzip, compress.Snappy, compress.LZ4, compress.Zstd}
 
 // legacyCodecs are the codecs of message formats 0 and 1, which do not have zstd.
 var legacyCodecs = everyCodec[:4]
@@ -55,7 +55,7 @@ func build(t testing.TB, template Template, records []decodedRecord) Header {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if template.Codec == CodecNone && len(h) != b.Size() {
+	if template.Codec == compress.None && len(h) != b.Size() {
 		t.Fatalf("Size returned %d, but the finished batch has %d bytes", b.Size(), len(h))
 	}
 	return h

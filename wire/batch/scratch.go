@@ -113,7 +113,7 @@ const maxFirstBuffer = 64 << 20
 // decompress returns the uncompressed form of src, which is valid until the buffer is released. If
 // that has more than limit bytes, the error wraps [compress.ErrTooLarge]. decompress may wait for
 // other goroutines that use large buffers.
-func (s *scratch) decompress(src []byte, codec Codec, limit int) (plain []byte, err error) {
+func (s *scratch) decompress(src []byte, codec compress.Codec, limit int) (plain []byte, err error) {
 	claimed := compress.ClaimedSize(src, codec)
 	if claimed > uint64(limit) {
 		return nil, fmt.Errorf("%w: limit %d bytes, size %d", compress.ErrTooLarge, limit, claimed)

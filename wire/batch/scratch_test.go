@@ -13,18 +13,18 @@ import (
 // batches do not wait for it.
 func TestLargeBatchesAreDecompressedOneAfterTheOther(t *testing.T) {
 	const size, limit = 10 << 20, 32 << 20
-	large, err := compress.Compress(nil, make([]byte, size), CodecGzip, compress.DefaultLevel)
+	large, err := compress.Compress(nil, make([]byte, size), compress.Gzip, compress.DefaultLevel)
 	if err != nil {
 		t.Fatal(err)
 	}
-	small, err := compress.Compress(nil, make([]byte, 1000), CodecGzip, compress.DefaultLevel)
+	small, err := compress.Compress(nil, make([]byte, 1000), compress.Gzip, compress.DefaultLevel)
 	if err != nil {
 		t.Fatal(err)
 	}
 	decompress := func(src []byte, want int, use func()) {
 		s := borrowScratch()
 		defer s.release()
-		if plain, err := s.decompress(src, CodecGzip, limit); err != nil || len(plain) != want {
+		if plain, err := s.decompress(src, compress.Gzip, limit); err != nil || len(plain) != want {
 			t.Errorf("got %d bytes and error %v, want %d bytes", len(plain), err, want)
 		}
 		use()

@@ -16,7 +16,7 @@ import (
 )
 
 // batchOfSizes returns a batch whose values have the given sizes, and consist of their offset.
-func batchOfSizes(t *testing.T, codec Codec, sizes ...int) Header {
+func batchOfSizes(t *testing.T, codec compress.Codec, sizes ...int) Header {
 	var b Builder
 	b.Reset(Template{Codec: codec})
 	for i, size := range sizes {
@@ -54,7 +54,7 @@ func readSelected(t *testing.T, h Header, sizes []int, maxRecordBytes int, neede
 
 func TestALargeBatchIsReadInPieces(t *testing.T) {
 	sizes := slices.Repeat([]int{500_000}, 200)
-	for codec := CodecNone; codec <= CodecZstd; codec++ {
+	for codec := compress.None; codec <= compress.Zstd; codec++ {
 		h := batchOfSizes(t, codec, sizes...)
 		allocated := allocatedBy(func() {
 			if visited, err := readSelected(t, h, sizes, 0, 0, 77, 199); visited != len(sizes) || err != nil {
@@ -69,7 +69,7 @@ func TestALargeBatchIsReadInPieces(t *testing.T) {
 
 func TestALongRecordIsReadOnlyIfItIsNeededAndAllowed(t *testing.T) {
 	sizes := []int{10, 9 << 20, 10}
-	h := batchOfSizes(t, CodecZstd, sizes...)
+	h := batchOfSizes(t, compress.Zstd, sizes...)
 	for _, c := range []struct {
 		needed       wire.Offset
 		limit, count int
@@ -87,7 +87,7 @@ func TestALongRecordIsReadOnlyIfItIsNeededAndAllowed(t *testing.T) {
 
 // A stream takes one slot, or all if its codec needs a large window.
 func TestAStreamTakesItsMemoryFromTheBudget(t *testing.T) {
-	plain := batchOfSizes(t, CodecNone, 9<<20, 9<<20)
+	plain := batchOfSizes(t, compress.None, 9<<20, 9<<20)
 	for window, taken := range map[int]int64{1 << 20: 1, 32 << 20: expansionSlots} {
 		compressed := bytes.NewBuffer(slices.Clone(plain[:HeaderSize]))
 		w, err := zstd.NewWriter(compressed, zstd.WithWindowSize(window))
@@ -98,7 +98,7 @@ func TestAStreamTakesItsMemoryFromTheBudget(t *testing.T) {
 			t.Fatal("could not compress")
 		}
 		h, visited := Header(compressed.Bytes()), 0
-		h[attributesAt+1] |= byte(CodecZstd)
+		h[attributesAt+1] |= byte(compress.Zstd)
 		err = h.forEachTime(32<<20, func(wire.Offset, wire.Timestamp) bool {
 			if visited++; freeSlots.TryAcquire(expansionSlots - taken + 1) {
 				t.Fatalf("a window of %d bytes takes fewer than %d slots", window, taken)
@@ -133,18 +133,18 @@ func TestHeadersAreAddedToARecordWithoutDecodingItsOwn(t *testing.T) {
 
 func TestAConversionIsBounded(t *testing.T) {
 	const limit = 1 << 20
-	many := bytes.Repeat(batchOfSizes(t, CodecNone, 100_000), 100)
+	many := bytes.Repeat(batchOfSizes(t, compress.None, 100_000), 100)
 	if set, err := ToLegacy(nil, many, 1, 0, limit); err != nil || len(set) < limit || len(set) > 2*limit {
 		t.Errorf("10 MB are converted to %d bytes, %v; want a little more than the limit", len(set), err)
 	}
-	tiny := batchOfSizes(t, CodecGzip, make([]int, 40_000)...) // a message has more bytes than its record
+	tiny := batchOfSizes(t, compress.Gzip, make([]int, 40_000)...) // a message has more bytes than its record
 	if _, err := ToLegacy(nil, tiny, 1, 0, limit); !errors.Is(err, compress.ErrTooLarge) {
 		t.Errorf("messages above the limit: got %v, want ErrTooLarge", err)
 	}
 }
 
 func TestAConversionHidesNoDamage(t *testing.T) {
-	h := batchOfSizes(t, CodecNone, 100)
+	h := batchOfSizes(t, compress.None, 100)
 	h[len(h)-50] ^= 1
 	if set, err := ToLegacy(nil, h, 1, 0, 1<<20); !errors.Is(err, ErrCRC) {
 		t.Errorf("a corrupt batch is converted to %d bytes, %v; want ErrCRC", len(set), err)
@@ -154,7 +154,7 @@ func TestAConversionHidesNoDamage(t *testing.T) {
 func TestKeysOfLargeRecordsAreReadWithoutTheirValues(t *testing.T) {
 	keys := [][]byte{nil, {}, []byte("key"), bytes.Repeat([]byte("long"), 5<<20), []byte("last")}
 	var b Builder
-	b.Reset(Template{Codec: CodecZstd})
+	b.Reset(Template{Codec: compress.Zstd})
 	for _, key := range keys {
 		if err := b.Append(0, key, make([]byte, 3<<20), nil); err != nil {
 			t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // FromLegacy converts a message set of format 0 or 1 into one batch of format 2, which is valid
@@ -26,7 +27,7 @@ func FromLegacy(b *Builder, set []byte, limit int) (Header, error) {
 		if err := m.checkCRC(); err != nil {
 			return nil, err
 		}
-		if first || m.codec() != CodecNone {
+		if first || m.codec() != compress.None {
 			b.template.Codec = m.codec()
 		}
 		if first && m.hasLogAppendTime() {
@@ -96,7 +97,7 @@ func (o *Options) validateLegacy(set []byte, magic int8) (Result, *Refusal) {
 
 // splitLegacy splits a set into its outer messages, and checks their sizes and checksums. It also
 // returns the codec of the compressed message, if there is one.
-func (o *Options) splitLegacy(set []byte, magic int8) (messages []message, codec Codec, refusal *Refusal) {
+func (o *Options) splitLegacy(set []byte, magic int8) (messages []message, codec compress.Codec, refusal *Refusal) {
 	for rest := set; len(rest) > 0; {
 		entry, following, err := splitEntry(rest)
 		if errors.Is(err, ErrShort) {
@@ -122,12 +123,12 @@ func (o *Options) splitLegacy(set []byte, magic int8) (messages []message, codec
 		if m, err = parseMessage(entry); err != nil {
 			return nil, 0, refuseUnreadable(err, o)
 		}
-		if m.codec() != CodecNone {
+		if m.codec() != compress.None {
 			codec = m.codec()
 		}
 		messages = append(messages, m)
 	}
-	if codec != CodecNone && len(messages) > 1 {
+	if codec != compress.None && len(messages) > 1 {
 		return nil, 0, invalid("Compressed outer record has more than one batch")
 	}
 	return messages, codec, nil

@@ -38,7 +38,7 @@ type Options struct {
 	// The fields Codec and Level are then the codec and its compression level (0: the codec's
 	// default).
 	Recompress bool
-	Codec      Codec
+	Codec      compress.Codec
 	Level      int
 	// MaxPlainBytes is the maximum size of the uncompressed records of a batch, where they must be
 	// decompressed.
@@ -110,7 +110,7 @@ func Validate(records []byte, o *Options) (Result, *Refusal) {
 	if err != nil {
 		return Result{}, refuse(wire.ErrCorruptMessage, "Record batch in the append to %s does not parse: %v", o.TopicPartition, err)
 	}
-	if o.ProduceVersion < 7 && h.Codec() == CodecZstd {
+	if o.ProduceVersion < 7 && h.Codec() == compress.Zstd {
 		return Result{}, refuse(wire.ErrUnsupportedCompressionType, "Produce requests with version %d are not allowed to use "+
 			"ZStandard compression", o.ProduceVersion)
 	}
@@ -193,9 +193,9 @@ func (o *Options) claimsLogAppendTime(h Header) bool {
 // checkRecords checks the records, and converts them if needed. It is the last step of Validate.
 func (o *Options) checkRecords(h Header) (Result, *Refusal) {
 	convert := o.Recompress && o.Codec != h.Codec() && !h.Control()
-	if h.Codec() == CodecNone {
+	if h.Codec() == compress.None {
 		if !convert {
-			return o.checkPlain(h, h.Records(), CodecNone, false)
+			return o.checkPlain(h, h.Records(), compress.None, false)
 		}
 		return o.checkPlain(h, h.Records(), o.Codec, true)
 	}
@@ -242,7 +242,7 @@ func (o *Options) checkTimes(h Header) *Refusal {
 // checkPlain checks plain, the uncompressed records of h. It returns h if nothing has to be
 // rewritten. If convert is set or the offsets do not count up from 0, it returns a new batch with
 // the records, compressed by codec.
-func (o *Options) checkPlain(h Header, plain []byte, codec Codec, convert bool) (Result, *Refusal) {
+func (o *Options) checkPlain(h Header, plain []byte, codec compress.Codec, convert bool) (Result, *Refusal) {
 	s, err := walk(plain, h.Count(), h.BaseTimestamp())
 	if err != nil {
 		return Result{}, refuseUnreadable(err, o)
@@ -296,7 +296,7 @@ func (o *Options) refuseRecords(h Header, plain []byte) *Refusal {
 
 // rewrite returns a new batch with the records of h, compressed by codec. Unless inOrder is set, it
 // renumbers the records from 0. latest is the largest time of the records.
-func (o *Options) rewrite(h Header, plain []byte, codec Codec, inOrder bool, latest wire.Timestamp) (Result, *Refusal) {
+func (o *Options) rewrite(h Header, plain []byte, codec compress.Codec, inOrder bool, latest wire.Timestamp) (Result, *Refusal) {
 	level := o.Level
 	if level == 0 || !o.Recompress {
 		level = compress.DefaultLevel

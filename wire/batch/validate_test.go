@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"github.com/kraftgo/kraftgo/wire"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // changedBatch builds a valid batch, changes it with f, and then computes its checksum again.
-func changedBatch(t *testing.T, codec Codec, f func(h Header)) Header {
-	h := build(t, Template{Codec: codec}, kafkaRecords(2, CodecNone, 0))
+func changedBatch(t *testing.T, codec compress.Codec, f func(h Header)) Header {
+	h := build(t, Template{Codec: codec}, kafkaRecords(2, compress.None, 0))
 	f(h)
 	h.SetCRC()
 	return h
@@ -30,24 +31,24 @@ func TestRefusals(t *testing.T) {
 		wantText      string // part of the message
 	}{
 		{"no bytes", nil, nil, wire.ErrInvalidRecord, "must have at least one record batch"},
-		{"batch cut short", changedBatch(t, CodecNone, none)[:100], nil, wire.ErrInvalidRecord, "must have at least one record batch"},
-		{"bytes after the batch", append(changedBatch(t, CodecNone, none), 0), nil, wire.ErrInvalidRecord, "exactly one record batch"},
-		{"negative length", changedBatch(t, CodecNone, func(h Header) { h[lengthAt] = 0xff }), nil, wire.ErrCorruptMessage, "impossible length"},
-		{"base offset above 0", changedBatch(t, CodecNone, func(h Header) { h.SetBaseOffset(7) }), nil, wire.ErrInvalidRecord, "should be 0, but it is 7"},
-		{"one byte larger than max.message.bytes", changedBatch(t, CodecNone, none), func(o *Options) { o.MaxMessageBytes = 414 }, wire.ErrMessageTooLarge, "is 415 bytes which exceeds the maximum configured value of 414. That is the topic's max.message.bytes"},
-		{"unknown codec", changedBatch(t, CodecNone, func(h Header) { h[attributesAt+1] |= 5 }), nil, wire.ErrUnsupportedCompressionType, "type id: 5"},
-		{"negative producer epoch", changedBatch(t, CodecNone, func(h Header) {
+		{"batch cut short", changedBatch(t, compress.None, none)[:100], nil, wire.ErrInvalidRecord, "must have at least one record batch"},
+		{"bytes after the batch", append(changedBatch(t, compress.None, none), 0), nil, wire.ErrInvalidRecord, "exactly one record batch"},
+		{"negative length", changedBatch(t, compress.None, func(h Header) { h[lengthAt] = 0xff }), nil, wire.ErrCorruptMessage, "impossible length"},
+		{"base offset above 0", changedBatch(t, compress.None, func(h Header) { h.SetBaseOffset(7) }), nil, wire.ErrInvalidRecord, "should be 0, but it is 7"},
+		{"one byte larger than max.message.bytes", changedBatch(t, compress.None, none), func(o *Options) { o.MaxMessageBytes = 414 }, wire.ErrMessageTooLarge, "is 415 bytes which exceeds the maximum configured value of 414. That is the topic's max.message.bytes"},
+		{"unknown codec", changedBatch(t, compress.None, func(h Header) { h[attributesAt+1] |= 5 }), nil, wire.ErrUnsupportedCompressionType, "type id: 5"},
+		{"negative producer epoch", changedBatch(t, compress.None, func(h Header) {
 			binary.BigEndian.PutUint64(h[producerIDAt:], 7)
 			binary.BigEndian.PutUint32(h[baseSequenceAt:], 0)
 		}), nil, wire.ErrInvalidRecord, "producer epoch -1"},
-		{"transaction without a producer", changedBatch(t, CodecNone, func(h Header) { h[attributesAt+1] |= transactionalBit }), nil,
+		{"transaction without a producer", changedBatch(t, compress.None, func(h Header) { h[attributesAt+1] |= transactionalBit }), nil,
 			wire.ErrInvalidRecord, "without a producerId"},
-		{"largest time in the header is 5 ms after Now", changedBatch(t, CodecLZ4, none), func(o *Options) { o.TimestampAfterMax = 3 }, wire.ErrInvalidTimestamp, "invalid timestamp"},
-		{"corrupt gzip", changedBatch(t, CodecGzip, func(h Header) { h[HeaderSize] = 0 }), func(o *Options) { o.DeepCompressed = true },
+		{"largest time in the header is 5 ms after Now", changedBatch(t, compress.LZ4, none), func(o *Options) { o.TimestampAfterMax = 3 }, wire.ErrInvalidTimestamp, "invalid timestamp"},
+		{"corrupt gzip", changedBatch(t, compress.Gzip, func(h Header) { h[HeaderSize] = 0 }), func(o *Options) { o.DeepCompressed = true },
 			wire.ErrInvalidRecord, "corrupt compressed data"},
-		{"expands beyond the limit", changedBatch(t, CodecGzip, none), func(o *Options) { o.DeepCompressed, o.MaxPlainBytes = true, 100 },
+		{"expands beyond the limit", changedBatch(t, compress.Gzip, none), func(o *Options) { o.DeepCompressed, o.MaxPlainBytes = true, 100 },
 			wire.ErrMessageTooLarge, "limit 100 bytes"},
-		{"too large without its compression", build(t, Template{Codec: CodecGzip}, []decodedRecord{{0, kafkaTime, nil, make([]byte, 2000), nil}}), func(o *Options) {
+		{"too large without its compression", build(t, Template{Codec: compress.Gzip}, []decodedRecord{{0, kafkaTime, nil, make([]byte, 2000), nil}}), func(o *Options) {
 			o.Recompress, o.MaxMessageBytes = true, 1000
 		}, wire.ErrMessageTooLarge, "Message batch size is "},
 		{"unknown format", append([]byte{magicAt: 9}, make([]byte, 80)...), func(o *Options) { o.ProduceVersion = 2 }, wire.ErrCorruptMessage, "Invalid magic"},
@@ -75,7 +76,7 @@ func TestRefusals(t *testing.T) {
 // A batch with any flipped bit is refused. Only the leader epoch may have any value, because the
 // broker sets it.
 func TestEveryFlippedBitIsRefused(t *testing.T) {
-	valid := build(t, Template{}, kafkaRecords(2, CodecNone, 0))
+	valid := build(t, Template{}, kafkaRecords(2, compress.None, 0))
 	o := clientOptions()
 	o.Now = kafkaTime
 	for i := range len(valid) * 8 {
@@ -92,7 +93,7 @@ func TestEveryFlippedBitIsRefused(t *testing.T) {
 
 func TestLogAppendTimeIsStamped(t *testing.T) {
 	for _, codec := range everyCodec {
-		h := build(t, Template{Codec: codec}, kafkaRecords(2, CodecNone, 0))
+		h := build(t, Template{Codec: codec}, kafkaRecords(2, compress.None, 0))
 		o := clientOptions()
 		o.TimestampType = LogAppendTime
 		got, refusal := Validate(h, &o)
@@ -113,7 +114,7 @@ func TestLogAppendTimeIsStamped(t *testing.T) {
 // Some clients write a wrong largest timestamp, or none. Validate corrects it, because lookups by
 // time need it.
 func TestMaxTimestampIsRepaired(t *testing.T) {
-	for _, codec := range []Codec{CodecNone, CodecLZ4} {
+	for _, codec := range []compress.Codec{compress.None, compress.LZ4} {
 		h := changedBatch(t, codec, func(h Header) { h.setMaxTimestamp(-1) })
 		o := clientOptions()
 		got, refusal := Validate(h, &o)
@@ -124,7 +125,7 @@ func TestMaxTimestampIsRepaired(t *testing.T) {
 }
 
 func TestRecordsAreRenumbered(t *testing.T) {
-	want := kafkaRecords(2, CodecNone, 0)
+	want := kafkaRecords(2, compress.None, 0)
 	want = append(want, make([]decodedRecord, 200)...) // so that some offset deltas take two bytes
 	for i := range want {
 		want[i].Offset = wire.Offset(i)
@@ -146,7 +147,7 @@ func TestRecordsAreRenumbered(t *testing.T) {
 		}
 		h.SetCRC()
 		o := clientOptions()
-		o.Recompress, o.Codec = codec != CodecNone, codec
+		o.Recompress, o.Codec = codec != compress.None, codec
 		got, refusal := Validate(h, &o)
 		if refusal != nil || !got.Rewritten {
 			t.Fatalf("%s: refusal is %+v, rewritten %v; want a rewritten batch", codec, refusal, got.Rewritten)
@@ -158,7 +159,7 @@ func TestRecordsAreRenumbered(t *testing.T) {
 }
 
 func TestRecompress(t *testing.T) {
-	want := kafkaRecords(2, CodecNone, 0)
+	want := kafkaRecords(2, compress.None, 0)
 	for _, from := range everyCodec {
 		for _, to := range everyCodec {
 			template := Template{
@@ -187,7 +188,7 @@ func TestLegacyProduceIsConverted(t *testing.T) {
 		for _, timestampType := range []TimestampType{CreateTime, LogAppendTime} {
 			o := clientOptions()
 			o.ProduceVersion, o.TimestampType = 2, timestampType
-			o.Recompress, o.Codec = name == "v0-none", CodecZstd
+			o.Recompress, o.Codec = name == "v0-none", compress.Zstd
 			got, refusal := Validate(golden(t, name+".bin"), &o)
 			if refusal != nil || !got.Rewritten {
 				t.Fatalf("%s: refusal is %+v, rewritten %v; want a rewritten batch", name, refusal, got.Rewritten)
@@ -213,7 +214,7 @@ func TestInternalMarkersPass(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := clientOptions()
-	o.Internal, o.Compacted, o.Recompress, o.Codec = true, true, true, CodecGzip
+	o.Internal, o.Compacted, o.Recompress, o.Codec = true, true, true, compress.Gzip
 	got, refusal := Validate(h, &o)
 	if refusal != nil || got.Rewritten {
 		t.Errorf("marker was refused or rewritten: %+v", refusal)
@@ -222,7 +223,7 @@ func TestInternalMarkersPass(t *testing.T) {
 
 func TestValidateAllocatesNothing(t *testing.T) {
 	for _, codec := range everyCodec {
-		h := build(t, Template{Codec: codec}, kafkaRecords(2, CodecNone, 0))
+		h := build(t, Template{Codec: codec}, kafkaRecords(2, compress.None, 0))
 		o := clientOptions()
 		if n := testing.AllocsPerRun(100, func() {
 			if _, refusal := Validate(h, &o); refusal != nil {
@@ -253,7 +254,7 @@ func TestLookupInPieces(t *testing.T) {
 		if o, at, found, err := MaxTimestampRecord(h, 1000); err != nil || !found || o != 1 || at != 30 {
 			t.Errorf("%s: MaxTimestampRecord returned offset %d with time %d, %v, %v; want 1 with 30", codec, o, at, found, err)
 		}
-		if codec == CodecNone {
+		if codec == compress.None {
 			continue
 		}
 		// This batch has only the first half of the compressed records.
@@ -264,9 +265,9 @@ func TestLookupInPieces(t *testing.T) {
 	}
 }
 
-func testLookup(t *testing.T, codec Codec, limit int) {
+func testLookup(t *testing.T, codec compress.Codec, limit int) {
 	t.Helper()
-	h := build(t, Template{Codec: codec, BaseOffset: 100}, kafkaRecords(2, CodecNone, 100))
+	h := build(t, Template{Codec: codec, BaseOffset: 100}, kafkaRecords(2, compress.None, 100))
 	for _, c := range []struct {
 		timestamp  wire.Timestamp
 		minOffset  wire.Offset

@@ -83,25 +83,17 @@ type StateHash struct {
 // AlterPartitionRequest requests changes of the ISRs of partitions that the broker leads. Partition
 // leaders send it to the controller.
 type AlterPartitionRequest struct {
-	Broker     wire.BrokerID    `json:"Broker"`
-	Epoch      wire.BrokerEpoch `json:"Epoch"`
-	Partitions []AlterPartition `json:"Partitions"`
+	Broker     wire.BrokerID      `json:"Broker"`
+	Epoch      wire.BrokerEpoch   `json:"Epoch"`
+	Partitions []control.AlterISR `json:"Partitions"`
 }
-
-// AlterPartition is the request for one partition. ISRMember is a member of the ISR in it.
-// AlteredPartition is the result for the partition.
-type (
-	AlterPartition   = control.AlterISR
-	ISRMember        = control.ISRMember
-	AlteredPartition = control.AlteredISR
-)
 
 // AlterPartitionResponse has the result for each partition, in the order of the request. If the
 // request has an old epoch of the broker, the response is a [*control.Refusal] with
 // STALE_BROKER_EPOCH instead.
 type AlterPartitionResponse struct {
-	Partitions []AlteredPartition `json:"Partitions"`
-	Applied    wire.Index         `json:"Applied"` // index of the metadata that has the changes
+	Partitions []control.AlteredISR `json:"Partitions"`
+	Applied    wire.Index           `json:"Applied"` // index of the metadata that has the changes
 }
 
 // TakeOfflineRequest reports replicas that the broker cannot use, since the disk with their log

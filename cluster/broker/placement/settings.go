@@ -13,7 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
-	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // TopicSettings returns the settings of a topic, as package replica uses them for its logs and its
@@ -99,15 +99,15 @@ func schemaRule(m *metadata.Image, topic, part string) replica.SchemaRule {
 func codecOf(s control.Settings, m *metadata.Image, topic string) (codec int8, level int) {
 	switch s.TopicText(m, topic, "compression.type") {
 	case "uncompressed":
-		return int8(batch.CodecNone), 0
+		return int8(compress.None), 0
 	case "gzip":
-		return int8(batch.CodecGzip), int(s.TopicInt(m, topic, "compression.gzip.level"))
+		return int8(compress.Gzip), int(s.TopicInt(m, topic, "compression.gzip.level"))
 	case "snappy":
-		return int8(batch.CodecSnappy), 0
+		return int8(compress.Snappy), 0
 	case "lz4":
-		return int8(batch.CodecLZ4), int(s.TopicInt(m, topic, "compression.lz4.level"))
+		return int8(compress.LZ4), int(s.TopicInt(m, topic, "compression.lz4.level"))
 	case "zstd":
-		return int8(batch.CodecZstd), int(s.TopicInt(m, topic, "compression.zstd.level"))
+		return int8(compress.Zstd), int(s.TopicInt(m, topic, "compression.zstd.level"))
 	}
 	return replica.CodecProducer, 0
 }

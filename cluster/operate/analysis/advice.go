@@ -8,7 +8,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 	"github.com/kraftgo/kraftgo/storage/base/plural"
-	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 const (
@@ -137,7 +137,7 @@ func adviseOnBatches(r *Report) *Advice {
 
 func adviseOnCompression(r *Report) *Advice {
 	b := r.Batches
-	if b.Codecs[batch.CodecNone.String()] < (b.Count+1)/2 || b.ZstdRatio < worthwhileRatio || b.StoredBytes < worthwhileBytes {
+	if b.Codecs[compress.None.String()] < (b.Count+1)/2 || b.ZstdRatio < worthwhileRatio || b.StoredBytes < worthwhileBytes {
 		return nil
 	}
 	return &Advice{Kind: "uncompressed",

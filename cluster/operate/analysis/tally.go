@@ -91,7 +91,7 @@ func (t *tally) addRecords(p *Partition, h batch.Header, floor int64) error {
 	}
 	b := &t.report.Batches
 	codec := h.Codec().String()
-	if h.Codec() == batch.CodecNone && b.Codecs[codec]%zstdSampleStep == 0 {
+	if h.Codec() == compress.None && b.Codecs[codec]%zstdSampleStep == 0 {
 		t.tryZstd(h)
 	}
 	b.Count++
@@ -109,7 +109,7 @@ func (t *tally) tryZstd(h batch.Header) {
 		return
 	}
 	sample := h.Records()[:min(len(h.Records()), zstdSampleBytes/8)]
-	packed, err := compress.Compress(t.trial.buffer[:0], sample, batch.CodecZstd, compress.DefaultLevel)
+	packed, err := compress.Compress(t.trial.buffer[:0], sample, compress.Zstd, compress.DefaultLevel)
 	if err != nil {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/scan"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 func emptyTally(t *testing.T, partitions int) *tally {
@@ -120,7 +121,7 @@ func TestAdviceOnSkewNamesItsCause(t *testing.T) {
 	}
 }
 
-func (t *tally) putBatch(test *testing.T, codec batch.Codec, millis wire.Timestamp, values ...[]byte) {
+func (t *tally) putBatch(test *testing.T, codec compress.Codec, millis wire.Timestamp, values ...[]byte) {
 	var b batch.Builder
 	b.Reset(batch.Template{Codec: codec})
 	for _, value := range values {
@@ -140,7 +141,7 @@ func TestTinyBatchesMatterOnlyAtAHighRate(t *testing.T) {
 	for millisApart, want := range map[wire.Timestamp]int{1: 1, 1000: 0} {
 		tally := emptyTally(t, 1)
 		for i := range wire.Timestamp(2000) {
-			tally.putBatch(t, batch.CodecNone, i*millisApart, []byte("value"))
+			tally.putBatch(t, compress.None, i*millisApart, []byte("value"))
 		}
 		if r := tally.mustFinish(t); len(r.Advice) != want || want == 1 && r.Advice[0].Kind != "tiny-batches" {
 			t.Errorf("with batches %d ms apart, the advice is %+v; want %d on tiny batches", millisApart, r.Advice, want)
@@ -152,7 +153,7 @@ func TestRandomValuesGetNoAdviceToCompress(t *testing.T) {
 	tally := emptyTally(t, 1)
 	value := make([]byte, 2*worthwhileBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails
-	tally.putBatch(t, batch.CodecNone, 0, value)
+	tally.putBatch(t, compress.None, 0, value)
 	if r := tally.mustFinish(t); len(r.Advice) > 0 || r.Batches.ZstdRatio == 0 {
 		t.Errorf("the advice is %+v for the batches %+v, want none after a trial", r.Advice, r.Batches)
 	}
@@ -160,8 +161,8 @@ func TestRandomValuesGetNoAdviceToCompress(t *testing.T) {
 
 func TestABatchThatExpandsTooFarIsNamed(t *testing.T) {
 	tally := emptyTally(t, 1)
-	tally.putBatch(t, batch.CodecZstd, 0, make([]byte, scan.MaxPlainBytes), nil)
-	tally.putBatch(t, batch.CodecZstd, 0, make([]byte, 1<<20))
+	tally.putBatch(t, compress.Zstd, 0, make([]byte, scan.MaxPlainBytes), nil)
+	tally.putBatch(t, compress.Zstd, 0, make([]byte, 1<<20))
 	r := tally.mustFinish(t)
 	if r.Records != 1 || r.Removed != 0 || len(r.Problems()) != 1 || r.Batches.CompressionRatio < 1000 {
 		t.Errorf("the report is %+v, want the second batch with its ratio, and a problem for the first", r)

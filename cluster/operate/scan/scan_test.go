@@ -8,12 +8,13 @@ import (
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // A slow browser must not hold the memory for large batches, which producers need too.
 func TestRecordsOfALargeBatchAreVisitedAfterItsRelease(t *testing.T) {
 	var b batch.Builder
-	b.Reset(batch.Template{Codec: batch.CodecZstd})
+	b.Reset(batch.Template{Codec: compress.Zstd})
 	for i, size := range []int{1, 7 << 20, 7 << 20, 17 << 20, 7 << 20, 1, 1} {
 		if err := b.Append(0, nil, bytes.Repeat([]byte{byte(i)}, size), nil); err != nil {
 			t.Fatal(err)

@@ -48,11 +48,11 @@ func (c *Client) AlterISRs(ctx context.Context, broker wire.BrokerID, epoch wire
 	defer cancel()
 	request := lifecycle.AlterPartitionRequest{Broker: broker, Epoch: epoch}
 	for _, a := range list {
-		isr := make([]lifecycle.ISRMember, len(a.ISR))
+		isr := make([]control.ISRMember, len(a.ISR))
 		for i, m := range a.ISR {
-			isr[i] = lifecycle.ISRMember{Broker: m.Broker, Epoch: m.Epoch}
+			isr[i] = control.ISRMember{Broker: m.Broker, Epoch: m.Epoch}
 		}
-		q := lifecycle.AlterPartition{
+		q := control.AlterISR{
 			Topic: a.Partition.Topic, Partition: a.Partition.Partition, LeaderEpoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, ISR: isr, Synced: a.Synced,
 		}
 		if a.Transfer.IsPending {

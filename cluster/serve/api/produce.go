@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -227,7 +228,7 @@ func validationOptions(p *replica.Partition, s *replica.Settings, version int16,
 		o.TimestampType = batch.LogAppendTime
 	}
 	if s.Codec != replica.CodecProducer {
-		o.Recompress, o.Codec, o.Level = true, batch.Codec(s.Codec), s.Level
+		o.Recompress, o.Codec, o.Level = true, compress.Codec(s.Codec), s.Level
 	}
 	return o
 }

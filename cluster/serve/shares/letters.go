@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // maxCopiedRecordBytes limits a record of a compressed batch that a letter copies.
@@ -53,7 +54,7 @@ type letterBuilder struct {
 	hasContent bool
 
 	batch   batch.Builder
-	codec   batch.Codec // of the batch with the record at next
+	codec   compress.Codec // of the batch with the record at next
 	now     wire.Timestamp
 	headers []batch.RecordHeader
 }

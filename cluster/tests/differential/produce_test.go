@@ -7,6 +7,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -103,10 +104,10 @@ const hour = 3_600_000 // in milliseconds
 var produceCases = caseGroup{"produce", []testcase{
 	produceCase("one-record", func() []byte { return plainBatch("a") }),
 	produceCase("three-records", func() []byte { return plainBatch("a", "b", "c") }),
-	produceCase("gzip", func() []byte { return buildBatch(batch.Template{Codec: batch.CodecGzip}, currentTime(), "a", "b") }),
-	produceCase("snappy", func() []byte { return buildBatch(batch.Template{Codec: batch.CodecSnappy}, currentTime(), "a", "b") }),
-	produceCase("lz4", func() []byte { return buildBatch(batch.Template{Codec: batch.CodecLZ4}, currentTime(), "a", "b") }),
-	produceCase("zstd", func() []byte { return buildBatch(batch.Template{Codec: batch.CodecZstd}, currentTime(), "a", "b") }),
+	produceCase("gzip", func() []byte { return buildBatch(batch.Template{Codec: compress.Gzip}, currentTime(), "a", "b") }),
+	produceCase("snappy", func() []byte { return buildBatch(batch.Template{Codec: compress.Snappy}, currentTime(), "a", "b") }),
+	produceCase("lz4", func() []byte { return buildBatch(batch.Template{Codec: compress.LZ4}, currentTime(), "a", "b") }),
+	produceCase("zstd", func() []byte { return buildBatch(batch.Template{Codec: compress.Zstd}, currentTime(), "a", "b") }),
 	produceCase("codec-5", func() []byte { return patchBatch(plainBatch("a"), attributeSetter(5)) }),
 	produceCase("codec-7", func() []byte { return patchBatch(plainBatch("a"), attributeSetter(7)) }),
 	produceCase("codec-says-gzip-is-plain", func() []byte { return patchBatch(plainBatch("a"), attributeSetter(1)) }),
@@ -140,7 +141,7 @@ var produceCases = caseGroup{"produce", []testcase{
 	produceCase("attributes-unused-bits", func() []byte { return patchBatch(plainBatch("a"), attributeSetter(0x80)) }),
 	produceCase("log-append-time-from-client", func() []byte { return patchBatch(plainBatch("a"), attributeSetter(8)) }),
 	produceCase("log-append-time-topic", func() []byte { return plainBatch("a") }, "message.timestamp.type=LogAppendTime"),
-	produceCase("log-append-time-topic-gzip", func() []byte { return buildBatch(batch.Template{Codec: batch.CodecGzip}, 1, "a", "b") }, "message.timestamp.type=LogAppendTime"),
+	produceCase("log-append-time-topic-gzip", func() []byte { return buildBatch(batch.Template{Codec: compress.Gzip}, 1, "a", "b") }, "message.timestamp.type=LogAppendTime"),
 	produceCase("timestamp-too-old", func() []byte { return buildBatch(batch.Template{}, currentTime()-10*hour, "a", "b") }, "message.timestamp.before.max.ms=1000"),
 	produceCase("timestamp-future", func() []byte { return buildBatch(batch.Template{}, currentTime()+10*hour, "a") }),
 	produceCase("timestamp-future-allowed", func() []byte { return buildBatch(batch.Template{}, currentTime()+10*hour, "a") }, "message.timestamp.after.max.ms=99999999"),
@@ -154,7 +155,7 @@ var produceCases = caseGroup{"produce", []testcase{
 	produceCase("compact-with-key", func() []byte { return keyedBatch("k", "a") }, "cleanup.policy=compact"),
 	produceCase("compact-second-without-key", func() []byte { return plainBatch("a", "b") }, "cleanup.policy=compact,delete"),
 	produceCase("recompress-to-zstd", func() []byte { return plainBatch(strings.Repeat("a", 100)) }, "compression.type=zstd"),
-	produceCase("recompress-to-none", func() []byte { return buildBatch(batch.Template{Codec: batch.CodecGzip}, currentTime(), "a") }, "compression.type=uncompressed"),
+	produceCase("recompress-to-none", func() []byte { return buildBatch(batch.Template{Codec: compress.Gzip}, currentTime(), "a") }, "compression.type=uncompressed"),
 	{"unknown-topic", func(e *env) { e.do(newProduceRequest(topic{e.unique("no"), unknownID}, 0, plainBatch("a"))) }},
 	{"unknown-partition", func(e *env) { e.do(newProduceRequest(e.createTopic("t", 1), 9, plainBatch("a"))) }},
 	{"negative-partition", func(e *env) { e.do(newProduceRequest(e.createTopic("t", 1), -1, plainBatch("a"))) }},

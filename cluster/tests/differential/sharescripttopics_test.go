@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -20,7 +21,7 @@ func (s *shareRun) produce(_ *shareConsumer, o stepOptions) {
 	var template batch.Template
 	var transactionalID *string
 	if o.has("gzip") {
-		template.Codec = batch.CodecGzip
+		template.Codec = compress.Gzip
 	}
 	if o.has("txn") {
 		s.beginTransaction()

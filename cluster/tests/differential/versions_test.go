@@ -3,6 +3,7 @@ package differential
 import (
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -27,7 +28,7 @@ func allVersionsCase(name string, first, last int16, prepare func(e *env) func(v
 
 // fetchVersionsCase returns an allVersionsCase that fetches two batches. The topic has the given
 // compression.type, and codec is the codec with which the batches were produced.
-func fetchVersionsCase(name, compression string, codec batch.Codec) testcase {
+func fetchVersionsCase(name, compression string, codec compress.Codec) testcase {
 	return allVersionsCase("fetch-"+name, 4, 17, func(e *env) func(int16) message.Request {
 		t := e.createTopic("t", 1, "compression.type="+compression)
 		for range 2 {
@@ -38,13 +39,13 @@ func fetchVersionsCase(name, compression string, codec batch.Codec) testcase {
 }
 
 var versionCases = caseGroup{"versions", []testcase{
-	fetchVersionsCase("zstd-topic", "zstd", batch.CodecZstd),
-	fetchVersionsCase("zstd-of-producer", "producer", batch.CodecZstd),
-	fetchVersionsCase("gzip-topic", "gzip", batch.CodecGzip),
+	fetchVersionsCase("zstd-topic", "zstd", compress.Zstd),
+	fetchVersionsCase("zstd-of-producer", "producer", compress.Zstd),
+	fetchVersionsCase("gzip-topic", "gzip", compress.Gzip),
 	allVersionsCase("produce-zstd", 3, 13, func(e *env) func(int16) message.Request {
 		t := e.createTopic("t", 1)
 		return func(int16) message.Request {
-			return newProduceRequest(t, 0, buildBatch(batch.Template{Codec: batch.CodecZstd}, currentTime(), "a", "b"))
+			return newProduceRequest(t, 0, buildBatch(batch.Template{Codec: compress.Zstd}, currentTime(), "a", "b"))
 		}
 	}),
 	allVersionsCase("produce-to-zstd-topic", 3, 13, func(e *env) func(int16) message.Request {

@@ -16,6 +16,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -211,7 +212,7 @@ func produceOf(topic string, records []byte) *message.ProduceRequest {
 // node may accept a batch of the second kind, but must not hold its expanded records in memory.
 func badBatches(t *testing.T) map[string]func(*rand.Rand) []byte {
 	t.Helper()
-	build := func(codec batch.Codec, values ...[]byte) []byte {
+	build := func(codec compress.Codec, values ...[]byte) []byte {
 		var b batch.Builder
 		b.Reset(batch.Template{Codec: codec})
 		for _, v := range values {
@@ -225,7 +226,7 @@ func badBatches(t *testing.T) map[string]func(*rand.Rand) []byte {
 		}
 		return slices.Clone(records)
 	}
-	whole := build(batch.CodecNone, []byte(strings.Repeat("x", 100_000)))
+	whole := build(compress.None, []byte(strings.Repeat("x", 100_000)))
 	frames := map[string]func(*rand.Rand) []byte{
 		"torn batch": func(r *rand.Rand) []byte { return requestFrame(produceOf(malloryTopic, whole[:r.IntN(len(whole))]), 8) },
 		"changed batch": func(r *rand.Rand) []byte {
@@ -234,10 +235,10 @@ func badBatches(t *testing.T) map[string]func(*rand.Rand) []byte {
 			return requestFrame(produceOf(malloryTopic, b), 8)
 		},
 		"random batch":     func(r *rand.Rand) []byte { return requestFrame(produceOf(malloryTopic, randomBytes(r, 10_000)), 8) },
-		"batch of 10 MiB":  always(produceOf(malloryTopic, build(batch.CodecNone, make([]byte, 10<<20))), 8),
+		"batch of 10 MiB":  always(produceOf(malloryTopic, build(compress.None, make([]byte, 10<<20))), 8),
 		"same batch twice": always(produceOf(malloryTopic, slices.Repeat(whole, 2)), 8),
 	}
-	for _, codec := range []batch.Codec{batch.CodecGzip, batch.CodecZstd} {
+	for _, codec := range []compress.Codec{compress.Gzip, compress.Zstd} {
 		bomb := build(codec, make([]byte, 100<<20))
 		frames[codec.String()+" bomb"] = always(produceOf(malloryTopic, bomb), 8)
 		frames[codec.String()+" bomb to compress anew"] = always(produceOf(malloryTopic+"-lz4", bomb), 8)

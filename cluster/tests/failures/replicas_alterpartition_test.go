@@ -34,8 +34,8 @@ func TestLeadersAlterTheirISR(t *testing.T) {
 		i := slices.IndexFunc([]wire.Partition{0, 1, 2}, func(p wire.Partition) bool { return n.Metadata().Image().TopicByID(topic).Partitions[p].Leader == self })
 		before := n.Metadata().Image().TopicByID(topic).Partitions[i]
 		// In the proposed ISR, -1 stands for any epoch of the broker.
-		request := lifecycle.AlterPartitionRequest{Broker: self, Epoch: n.Metadata().Image().Broker(self).Epoch, Partitions: []lifecycle.AlterPartition{{
-			Topic: topic, Partition: wire.Partition(i), LeaderEpoch: before.LeaderEpoch, PartitionEpoch: before.Epoch, ISR: []lifecycle.ISRMember{{Broker: self, Epoch: -1}},
+		request := lifecycle.AlterPartitionRequest{Broker: self, Epoch: n.Metadata().Image().Broker(self).Epoch, Partitions: []control.AlterISR{{
+			Topic: topic, Partition: wire.Partition(i), LeaderEpoch: before.LeaderEpoch, PartitionEpoch: before.Epoch, ISR: []control.ISRMember{{Broker: self, Epoch: -1}},
 		}}}
 		response, err := n.Calls().AlterPartition(ctx, request)
 		if err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -41,7 +42,7 @@ func values(list ...[]byte) (out []testRecord) {
 }
 
 // produce sends one batch, and returns the response for it.
-func produce(t *testing.T, n *kraftgotest.Node, topic string, codec batch.Codec, records []testRecord) message.ProduceResponsePartition {
+func produce(t *testing.T, n *kraftgotest.Node, topic string, codec compress.Codec, records []testRecord) message.ProduceResponsePartition {
 	t.Helper()
 	var b batch.Builder
 	b.Reset(batch.Template{Codec: codec})
@@ -125,7 +126,7 @@ func TestTopicsRefuseInvalidRecords(t *testing.T) {
 			register(t, clientOf(t, n), topic+"-value", v.Schema)
 		}
 		register(t, clientOf(t, n), topic+"-key", avro.Schema)
-		for _, codec := range []batch.Codec{batch.CodecZstd, batch.CodecNone} {
+		for _, codec := range []compress.Codec{compress.Zstd, compress.None} {
 			got, indexes, text := produce(t, n, topic, codec, c.records), []int32{}, ""
 			for _, e := range got.RecordErrors {
 				indexes, text = append(indexes, e.BatchIndex), text+*e.BatchIndexErrorMessage
@@ -156,7 +157,7 @@ func gzipped(t *testing.T, count int32, offsets []int32, values ...[]byte) batch
 	}
 	check(t, w.Close())
 	h := batch.Header((&kmsg.RecordBatch{
-		Length: int32(batch.HeaderSize - batch.Overhead + records.Len()), Magic: 2, Attributes: int16(batch.CodecGzip), LastOffsetDelta: count - 1,
+		Length: int32(batch.HeaderSize - batch.Overhead + records.Len()), Magic: 2, Attributes: int16(compress.Gzip), LastOffsetDelta: count - 1,
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: count, Records: records.Bytes(),
 	}).AppendTo(nil))
 	h.SetCRC()
@@ -194,7 +195,7 @@ func TestValidationFollowsTheRegistry(t *testing.T) {
 	nodetest.CreateTopic(t, n, "t", 1, settings("schema.validation.value=id"))
 	want := func(when string, code wire.ErrorCode) {
 		t.Helper()
-		if got := produce(t, n, "t", batch.CodecNone, values(framed(1, ""))); got.ErrorCode != code {
+		if got := produce(t, n, "t", compress.None, values(framed(1, ""))); got.ErrorCode != code {
 			t.Errorf("%s: %s, want %s", when, got.ErrorCode, code)
 		}
 	}
@@ -217,7 +218,7 @@ func TestARecordNameIsThatOfTheRecordsOwnMessage(t *testing.T) {
 		for _, name := range []string{"p.B", "p.B.C", "p.A"} {
 			id := register(t, clientOf(t, n), kind+"-"+name, file).ID
 			for i, path := range paths {
-				if produce(t, n, kind, batch.CodecNone, values(framed(id, path))).ErrorCode == wire.ErrNone {
+				if produce(t, n, kind, compress.None, values(framed(id, path))).ErrorCode == wire.ErrNone {
 					got += "ABCD"[i : i+1]
 				}
 			}
@@ -258,7 +259,7 @@ func TestValidationWithoutALeader(t *testing.T) {
 	move("both", nodes[0].Broker())
 	want := func(topic string, value []byte, code wire.ErrorCode) {
 		t.Helper()
-		if got := produce(t, nodes[0], topic, batch.CodecNone, values(value)); got.ErrorCode != code {
+		if got := produce(t, nodes[0], topic, compress.None, values(value)); got.ErrorCode != code {
 			t.Errorf("%s, %q: %s, want %s", topic, value, got.ErrorCode, code)
 		}
 	}
@@ -269,7 +270,7 @@ func TestValidationWithoutALeader(t *testing.T) {
 	want("refuses", framed(known.ID, "\x02"), wire.ErrNone)
 	want("refuses", framed(known.ID, ""), wire.ErrInvalidRecord)
 	// The key and the value ask the same question, and only the key may go without an answer.
-	if got := produce(t, nodes[0], "both", batch.CodecNone, []testRecord{{key: framed(999, ""), value: framed(999, "")}}); got.ErrorCode != wire.ErrNotEnoughReplicas {
+	if got := produce(t, nodes[0], "both", compress.None, []testRecord{{key: framed(999, ""), value: framed(999, "")}}); got.ErrorCode != wire.ErrNotEnoughReplicas {
 		t.Errorf("a value with the id of a key that is only counted: %s, want %s", got.ErrorCode, wire.ErrNotEnoughReplicas)
 	}
 	want("counts", framed(cold.ID, "\x02"), wire.ErrNone)

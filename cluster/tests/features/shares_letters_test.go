@@ -16,13 +16,14 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 )
 
 // writeCompressed writes one batch to t. Each value begins with its number, and has one of the sizes.
 func (s *shareSite) writeCompressed(headers []batch.RecordHeader, sizes ...int) {
 	s.Helper()
 	var b batch.Builder
-	b.Reset(batch.Template{Codec: batch.CodecZstd})
+	b.Reset(batch.Template{Codec: compress.Zstd})
 	for i, size := range sizes {
 		s.check(b.Append(1, nil, append(fmt.Append(nil, i), bytes.Repeat([]byte{'.'}, size)...), headers))
 	}

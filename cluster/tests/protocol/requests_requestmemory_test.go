@@ -13,6 +13,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/tests/support/nodetest"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
+	"github.com/kraftgo/kraftgo/wire/compress"
 	"github.com/kraftgo/kraftgo/wire/message"
 )
 
@@ -75,7 +76,7 @@ func TestAProduceRequestGetsNoHugeResponse(t *testing.T) {
 	compact := "compact"
 	nodetest.CreateTopic(t, n, "t", 1, map[string]*string{"cleanup.policy": &compact})
 	var b batch.Builder
-	b.Reset(batch.Template{Codec: batch.CodecZstd})
+	b.Reset(batch.Template{Codec: compress.Zstd})
 	for range 200 {
 		if err := b.Append(1, nil, nil, nil); err != nil {
 			t.Fatal(err)
