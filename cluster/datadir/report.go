@@ -58,6 +58,7 @@ type RecoveryReport struct {
 	Topics     int
 	Partitions int
 	HasBackup  bool
+	IsOld      bool // the next start migrates the metadata
 	isCopy     bool // the directory is a copy of that of a running node
 }
 
@@ -100,7 +101,7 @@ func (r *Recovery) Report(ctx context.Context) (RecoveryReport, error) {
 	m := r.stored.State.Image()
 	out := RecoveryReport{
 		Cluster: r.dir.ClusterID(), Broker: r.dir.Broker, Recovery: m.HistoryID().String(), Index: m.Index(), Term: m.Term(),
-		Written: r.stored.Written, Damage: r.stored.Damage, Topics: m.TopicCount(), Partitions: m.PartitionCount(), HasBackup: control.HasBackup(m),
+		Written: r.stored.Written, Damage: r.stored.Damage, Topics: m.TopicCount(), Partitions: m.PartitionCount(), HasBackup: control.HasBackup(m), IsOld: m.NeedsMigration(),
 	}
 	votes := map[wire.UUID]bool{}
 	for _, s := range r.stored.Members {

@@ -147,14 +147,13 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 	})
 	n.controlPlane.controller, n.controlPlane.supervisor = controller, supervisor
 	n.connections.client = client
-	knownLevel := n.dir.Level // the metadata may be older until there is a quorum
 	n.connections.server = calls.NewServer(calls.ServerOptions{
 		Client: client, Metadata: n.metadata, Controller: supervisor, ProducerIDs: controller.AllocateProducerIDs, Broker: n.calledBroker, Partitions: n.partitions.opened, Secrets: n.connections.secrets.State,
 		StartSettings: controller.NoteStartSettings, Meter: n.meter, Fullness: n.partitions.rooms.Fullness, FullDirectories: n.partitions.rooms.FullDirectories,
 
 		BucketAccess: n.backups.access,
 
-		Level:     func() int16 { return max(knownLevel, n.metadata.Image().Level()) },
+		Level:     func() int16 { return max(n.migration.knownLevel, n.metadata.Image().Level()) },
 		MaxVoters: n.settings.atStart.Controller.Voters,
 		Mirror:    n.serveMirrorCall,
 		Shares:    n.shares.serveCall,

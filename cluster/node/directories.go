@@ -89,7 +89,6 @@ func (n *Node) openDirectory() (err error) {
 	}
 	n.settings = newBrokerSettings(n.dir.Broker, c.Settings)
 	n.settings.Kept = n.last.Kept()
-	n.mayMigrate = n.settings.StaticText(config.Migrate) == "true" || n.dir.SetAside
 	if c.Join || c.Found {
 		return nil
 	}

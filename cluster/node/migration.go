@@ -21,6 +21,13 @@ import (
 // migrationPollInterval is how often a starting node looks whether its cluster has reached that level.
 const migrationPollInterval = 20 * time.Millisecond
 
+// migration is what a start has found out about the level of its cluster, before it has opened the metadata.
+type migration struct {
+	isWanted   bool            // the operator has asked for it, or has recovered the quorum and so given up the way back
+	knownLevel int16           // of the data directory; the applied metadata may be older until there is a quorum
+	stored     *metadata.Image // the metadata in the data directory if it needs a migration, and otherwise nil
+}
+
 // isLevelInDoubt reports whether this node has data, and no proof that its cluster has [metadata.MinLevel].
 func (n *Node) isLevelInDoubt() bool {
 	return !n.config.Found && !n.config.Join && n.dir.Level < metadata.MinLevel
@@ -29,18 +36,28 @@ func (n *Node) isLevelInDoubt() bool {
 // checkLevel refuses to start a node whose cluster needs a migration that may not begin. It comes before the first
 // write to the data directory.
 func (n *Node) checkLevel() error {
+	n.migration = migration{isWanted: n.settings.StaticText(config.Migrate) == "true" || n.dir.SetAside, knownLevel: n.dir.Level}
 	if !n.isLevelInDoubt() {
 		return nil
 	}
 	stored, err := n.dir.StoredMetadata()
-	if err != nil || !stored.NeedsMigration() {
+	if err != nil {
 		return nil // openMetadata reports what cannot be read
 	}
+	n.migration.knownLevel = stored.Level()
+	if !stored.NeedsMigration() {
+		return nil
+	}
+	n.migration.stored = stored
 	peers := n.peerLevels(n.run.ctx, stored)
-	if slices.ContainsFunc(peers, func(p calls.PeerLevel) bool { return p.Level >= metadata.MinLevel }) {
+	if isPastMigration(peers) {
 		return nil // this node was away, and gets the new level from the others
 	}
 	return n.migrationRefusal(stored, peers)
+}
+
+func isPastMigration(peers []calls.PeerLevel) bool {
+	return slices.ContainsFunc(peers, func(p calls.PeerLevel) bool { return p.Level >= metadata.MinLevel })
 }
 
 // checkMigration returns why this node, as the controller, may not migrate the metadata m now.
@@ -50,9 +67,16 @@ func (n *Node) checkMigration(ctx context.Context, m *metadata.Image) error {
 
 // migrationRefusal returns nil if a migration of m is wanted, and no node of an older release runs.
 func (n *Node) migrationRefusal(m *metadata.Image, peers []calls.PeerLevel) error {
-	if !n.mayMigrate {
-		return oldClusterError(m)
+	if n.migration.isWanted {
+		return checkNoOlderRelease(peers)
 	}
+	if i := slices.IndexFunc(peers, func(p calls.PeerLevel) bool { return p.Refusal != nil }); i >= 0 {
+		return peers[i].Refusal
+	}
+	return fmt.Errorf("the metadata of this node is %s. If the cluster was upgraded while this node was down, start another node first. Otherwise %s", levelGap(m), waysToMinLevel)
+}
+
+func checkNoOlderRelease(peers []calls.PeerLevel) error {
 	var older []string
 	for _, p := range peers {
 		if p.IsOlder {
@@ -66,12 +90,15 @@ func (n *Node) migrationRefusal(m *metadata.Image, peers []calls.PeerLevel) erro
 	return fmt.Errorf("the cluster cannot be migrated while an older release runs at %s: stop all nodes, and only then start them with --migrate", strings.Join(older, ", "))
 }
 
-// oldClusterError names the two ways to a level that this release supports.
-func oldClusterError(m *metadata.Image) error {
-	return fmt.Errorf("the cluster is at level %d of %s, that of release %s, and this release needs level %d. Either upgrade it node by node to release %s and run "+
-		"'kraftgo cluster upgrade finalize' there, or stop all nodes and start each with --migrate (%s=true). Neither can be undone: see 'kraftgo manual upgrading'",
-		m.Level(), metadata.VersionFeature, metadata.Release(m.Level()), metadata.MinLevel, metadata.Release(metadata.MinLevel), config.Migrate)
+// levelGap says how old metadata is.
+func levelGap(m *metadata.Image) string {
+	return fmt.Sprintf("at level %d of %s, that of release %s, and this release needs level %d", m.Level(), metadata.VersionFeature, metadata.Release(m.Level()), metadata.MinLevel)
 }
+
+// waysToMinLevel warns of omitted settings, since the data directories of the first releases do not remember them.
+var waysToMinLevel = fmt.Sprintf("either upgrade the cluster node by node to release %s and run 'kraftgo cluster upgrade finalize' there, or stop all nodes and "+
+	"start each with --migrate (%s=true) and all its usual settings, above all a longer retention. Neither can be undone: see 'kraftgo manual upgrading'",
+	metadata.Release(metadata.MinLevel), config.Migrate)
 
 // peerLevels asks the brokers of m, and the nodes that the seeds or gossip know.
 func (n *Node) peerLevels(ctx context.Context, m *metadata.Image) []calls.PeerLevel {
@@ -82,15 +109,31 @@ func (n *Node) peerLevels(ctx context.Context, m *metadata.Image) []calls.PeerLe
 
 // awaitLevel waits until the cluster has [metadata.MinLevel], unless that is known.
 func (n *Node) awaitLevel() error {
-	logged := time.Now()
+	checked := time.Now()
 	for n.isLevelInDoubt() && n.metadata.Image().Level() < metadata.MinLevel {
-		if time.Since(logged) > catchUpLogInterval {
-			n.log.Info("waiting for a controller, which needs a majority of the voters, before the logs are opened")
-			logged = time.Now()
+		if time.Since(checked) > catchUpLogInterval {
+			if err := n.checkStillMigrating(); err != nil {
+				return err
+			}
+			n.log.Info("waiting for a controller of this release, which needs a majority of the voters, before the logs are opened")
+			checked = time.Now()
 		}
 		if !backoff.Sleep(n.run.ctx, migrationPollInterval) {
 			return fmt.Errorf("wait for the controller: %w", n.run.ctx.Err())
 		}
 	}
 	return nil
+}
+
+// checkStillMigrating returns an error if nodes of an older release have been started again. This node must then end:
+// as their controller, it would neither migrate nor serve them.
+func (n *Node) checkStillMigrating() error {
+	if n.migration.stored == nil {
+		return nil
+	}
+	peers := n.peerLevels(n.run.ctx, n.migration.stored)
+	if isPastMigration(peers) {
+		return nil
+	}
+	return checkNoOlderRelease(peers)
 }

@@ -49,16 +49,16 @@ type Node struct {
 	duties    *background.TaskStatuses
 	meter     *latencyprobe.Meter
 
-	seeds      seeds.Seeds
-	dir        *datadir.Dir
-	last       *laststart.Settings
-	mayMigrate bool              // the operator has asked for it, or has recovered the quorum and so given up the way back
-	inherited  map[string]string // see [laststart.WeakNodeError]
-	sockets    sockets.Sockets
-	security   *protection.Security
-	metrics    *metrics.Metrics
-	reports    map[*problems.Report]func() any // see publish
-	admin      *admin.Server
+	seeds     seeds.Seeds
+	dir       *datadir.Dir
+	last      *laststart.Settings
+	migration migration
+	inherited map[string]string // see [laststart.WeakNodeError]
+	sockets   sockets.Sockets
+	security  *protection.Security
+	metrics   *metrics.Metrics
+	reports   map[*problems.Report]func() any // see publish
+	admin     *admin.Server
 
 	metadata     *feed.LocalCopy
 	quorum       *quorum.Quorum

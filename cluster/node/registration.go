@@ -57,7 +57,7 @@ func (n *Node) register() error {
 		}
 	}
 	if m := n.metadata.Image(); refusal != nil && refusal.Code == wire.ErrUnsupportedVersion && m.NeedsMigration() {
-		return oldClusterError(m)
+		return fmt.Errorf("the cluster is %s. Give this node the release of the others, or first %s", levelGap(m), waysToMinLevel)
 	}
 	if refusal != nil && refusal.Code == wire.ErrInconsistentClusterID {
 		return fmt.Errorf("meta.json in data directory %s names cluster %s, but the controller belongs to another cluster. The controller says: %s", n.config.Data, n.dir.Cluster, refusal.Message)

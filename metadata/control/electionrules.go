@@ -87,7 +87,6 @@ type target struct {
 	uncleanLeader     wire.BrokerID   // this replica may lead even if it lacks records, if no other can lead; NoBroker: there is none
 
 	comparedLeader   wire.BrokerID    // the choice of [ElectEligible]; NoBroker: there is none
-	mayHaveLost      bool             // earlier elections may have lost records, and have left no LossEpoch
 	leastLeaderEpoch wire.LeaderEpoch // see [electionRules.epochAboveLogs]
 	tierWait         metadata.TierWait
 
@@ -127,7 +126,7 @@ func (e *electionRules) planImmediateChange(t *metadata.Topic, i wire.Partition,
 	minInSync := e.minInSyncOf(t.Name, want.replicas, want.adding)
 	c := &metadata.PartitionChange{
 		Topic: t.ID, Partition: i, ISR: want.isr, Leader: wire.NoBroker, Replicas: want.replicas, Adding: want.adding, Removing: want.removing,
-		LeastLeaderEpoch: want.leastLeaderEpoch, MayLoseRecords: want.mayHaveLost, TierWait: want.tierWait, Transfer: want.transfer,
+		LeastLeaderEpoch: want.leastLeaderEpoch, TierWait: want.tierWait, Transfer: want.transfer,
 	}
 	isrLargeEnough := len(want.isr) >= minInSync
 	if !isrLargeEnough {

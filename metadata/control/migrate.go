@@ -18,7 +18,7 @@ var migrationSteps = []struct {
 	{3, keepConsoleOff},
 	{4, enable(StreamsVersion)},
 	{4, forgetCopiedTiering},
-	{5, markPossibleLosses},
+	{5, applySharedMinimum},
 }
 
 // Migrate plans that a cluster of an older release reaches [metadata.MinLevel]. Unlike [UpdateFeatures], it does not
@@ -76,14 +76,13 @@ func forgetCopiedTiering(m *metadata.Image) (records []metadata.Record) {
 	return records
 }
 
-// markPossibleLosses plans a loss epoch for each partition in which an election may have given up records.
-func markPossibleLosses(m *metadata.Image) []metadata.Record {
+// applySharedMinimum plans that a partition which is being moved, and needs fewer replicas in sync now, ends its ELR.
+//
+// No partition gets a loss epoch, although an older release has left none after an unclean election. A stop shrinks
+// every ISR, so all partitions would look alike, and a stale disk could then make the others cut acknowledged records.
+// Without one, a replica with records that were given up keeps them until an operator chooses.
+func applySharedMinimum(m *metadata.Image) []metadata.Record {
 	return newElectionRules(m).planChanges(func(_ *metadata.Topic, _ wire.Partition, p *metadata.PartitionInfo) (target, bool) {
-		want := unchanged(p)
-		// Only a replica outside the ISR can still have records that an election has given up. A loss
-		// epoch for the other partitions would leave their present records without protection.
-		want.mayHaveLost = p.LeaderEpoch > 0 && len(p.ISR) < len(p.Replicas)
-		// A partition that is being moved may need fewer replicas in sync now, which ends its ELR.
-		return want, want.mayHaveLost || p.Reassigning()
+		return unchanged(p), p.Reassigning()
 	})
 }

@@ -21,17 +21,17 @@ func (s *testState) migrated() *metadata.Image {
 
 func TestAMigrationTakesTheStepsOfTheLevelsThatItPasses(t *testing.T) {
 	for level, want := range map[int16]string{
-		1: `map[group.version:1 kraftgo.version:7 share.version:2 streams.version:1 transaction.version:2], console "false", loss epoch 5`,
-		2: `map[group.version:1 kraftgo.version:7 share.version:2 streams.version:1], console "false", loss epoch 5`,
-		3: `map[kraftgo.version:7 streams.version:1], console "", loss epoch 5`,
-		4: `map[kraftgo.version:7], console "", loss epoch 5`,
-		6: `map[kraftgo.version:7], console "", loss epoch 0`,
-		8: `map[kraftgo.version:8], console "", loss epoch 0`,
+		1: `map[group.version:1 kraftgo.version:7 share.version:2 streams.version:1 transaction.version:2], console "false"`,
+		2: `map[group.version:1 kraftgo.version:7 share.version:2 streams.version:1], console "false"`,
+		3: `map[kraftgo.version:7 streams.version:1], console ""`,
+		4: `map[kraftgo.version:7], console ""`,
+		6: `map[kraftgo.version:7], console ""`,
+		8: `map[kraftgo.version:8], console ""`,
 	} {
 		s := newStateWithTopic(t, 3, &metadata.PartitionRecord{Replicas: ids(1, 2, 3), ISR: ids(1, 2), Leader: 1, LeaderEpoch: 5}, withLevel(level)...)
 		m := s.migrated()
 		console, _ := Founded(m, ConsoleSetting)
-		if got := fmt.Sprintf("%v, console %q, loss epoch %d", m.Features(), console, s.partition().LossEpoch); got != want {
+		if got := fmt.Sprintf("%v, console %q", m.Features(), console); got != want {
 			t.Errorf("from level %d: got %s, want %s", level, got, want)
 		}
 		if again := Migrate(m); len(again) > 0 {
@@ -40,18 +40,25 @@ func TestAMigrationTakesTheStepsOfTheLevelsThatItPasses(t *testing.T) {
 	}
 }
 
-func TestAMigrationKeepsTheReplicasThatHaveAllRecords(t *testing.T) {
-	inSync := &metadata.PartitionRecord{Replicas: ids(1, 2, 3), ISR: ids(1, 2, 3), Leader: 1, LeaderEpoch: 5}
-	if records := Migrate(newStateWithTopic(t, 3, inSync, withLevel(4)...).image()); len(records) != 1 {
-		t.Errorf("a partition in sync gets %s, want only the level", recordsText(records))
-	}
-	stopped := newStateWithTopic(t, 3, &metadata.PartitionRecord{Replicas: ids(1, 2, 3), ISR: ids(1, 2, 3), Leader: 1}, withLevel(4, topicSetting(MinInSyncSetting, "2"))...)
+// The last broker to stop comes back from a stale snapshot, and is the only eligible one.
+func TestAfterAMigrationAStaleDiskCostsNoRecord(t *testing.T) {
+	s := newStateWithTopic(t, 3, &metadata.PartitionRecord{Replicas: ids(1, 2, 3), ISR: ids(1, 2, 3), Leader: 1}, withLevel(2)...)
 	for id := range wire.BrokerID(3) {
-		stopped.fence(id + 1)
+		s.fence(id + 1)
 	}
-	stopped.migrated()
-	if p := stopped.partition(); p.Leader != wire.NoBroker || len(p.ISR) > 0 || fmt.Sprint(p.ELR) != "[2 3]" {
-		t.Errorf("after all brokers were stopped: got %+v, want no leader, and the last two eligible", p)
+	s.migrated()
+	for id := range wire.BrokerID(3) {
+		s.commit(Unfence(s.image(), id+1)...)
+	}
+	reports := s.survey(func(id wire.BrokerID) ReplicaState {
+		if id == 3 {
+			return ReplicaState{End: 50, Committed: 50}
+		}
+		return ReplicaState{End: 90, Committed: 90}
+	})
+	s.commit(ElectEligible(s.image(), s.image(), reports)...)
+	if p := s.partition(); p.Leader != 1 {
+		t.Errorf("got %+v, want broker 1 to lead with all records", p)
 	}
 }
 

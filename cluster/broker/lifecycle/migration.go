@@ -21,7 +21,7 @@ func (l *Supervisor) migrate(ctx context.Context) {
 			err = l.opts.Controller.Change(ctx, control.Migrate)
 		}
 		if err == nil {
-			l.opts.Log.Info("the cluster was migrated", "from_level", m.Level(), "to_level", metadata.MinLevel)
+			l.opts.Log.Info("the cluster was migrated; 'kraftgo manual upgrading' has the next steps", "from_level", m.Level(), "to_level", metadata.MinLevel)
 			return
 		}
 		if ctx.Err() == nil {

@@ -16,6 +16,7 @@ type PeerLevel struct {
 	Target
 	Level   int16 // the cluster has at least this level; 0: not known
 	IsOlder bool  // the node runs release 0.7 or an earlier one
+	Refusal error // why the node refuses this one; nil: it does not
 }
 
 // bytesWithLevel is enough of a snapshot for [metadata.SnapshotLevel].
@@ -47,6 +48,9 @@ func PeerLevels(ctx context.Context, o rpc.Options, known *Addresses) (answers [
 // requestLevel returns false if the node does not answer.
 func requestLevel(ctx context.Context, c *rpc.Client) (answer PeerLevel, ok bool) {
 	response, err := c.Call(ctx, callLevel, []byte("{}"))
+	if errors.Is(err, rpc.ErrRefused) {
+		return PeerLevel{Refusal: err}, true
+	}
 	if _, isUnknown := errors.AsType[*rpc.Error](err); !isUnknown {
 		return answer, err == nil && json.Unmarshal(response, &answer.Level) == nil
 	}

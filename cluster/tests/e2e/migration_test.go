@@ -69,6 +69,20 @@ func TestAMigrationSurvivesKills(t *testing.T) {
 			late.kill()
 			a.kill()
 			b.stop()
+
+			// A supervisor starts the older release again, beside a node that waits for a majority.
+			launchMigration(a)
+			u.waitUntil("the node waits", func() bool { return strings.Contains(a.stderr.String(), "waiting for a controller") })
+			b.launch("start")
+			select {
+			case <-a.exited:
+			case <-u.ctx.Done():
+			}
+			if notes := a.stderr.String(); !strings.Contains(notes, "while an older release runs at") {
+				t.Fatalf("the waiting node has ended with:\n%s\nwant it to name the older release", notes)
+			}
+			b.kill()
+
 			killMigration(u, a, b)
 			launchMigration(a, b)
 			a.awaitReady()

@@ -118,6 +118,9 @@ A partition is led by the replica that has the most records, once all brokers th
 The recovered cluster refuses a node that still has its old metadata. Such a node must never serve beside this one: run this command with
 --follow on it first.
 `, r.Index)
+	if r.IsOld {
+		fmt.Fprintln(w, "The metadata is of an older release. The next start with this one migrates the cluster, which cannot be undone: see 'kraftgo manual upgrading'.")
+	}
 	if r.HasBackup {
 		fmt.Fprintln(w, control.BackupAdvice)
 	}
