@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -123,6 +125,27 @@ func killMigration(u *upgradeRun, nodes ...*process) {
 			p.kill()
 			lines := strings.Split(strings.TrimSpace(p.stderr.String()), "\n")
 			u.t.Logf("broker %d was killed after: %s", p.brokerID, lines[len(lines)-1])
+		}
+	}
+}
+
+// Commands still say what a cluster of an older level lacks, and what its finalizing would turn on.
+func TestCommandsExplainAnOlderCluster(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	dir := t.TempDir()
+	if out, err := exec.Command("tar", "-xzf", "../../../testdata/released/c8718d7/clean.tar.gz", "-C", dir).CombinedOutput(); err != nil {
+		t.Fatalf("unpack the directory of the first release: %v, %s", err, out)
+	}
+	p := &process{t: t, dir: filepath.Join(dir, "data"), program: releasedBinary(t, lastRelease)}
+	p.startNew("start")
+	const advice = "run 'kraftgo cluster upgrade finalize'"
+	for line, want := range map[string]string{
+		"produce orders --transactional-id x": advice, "txn describe x": advice, "txn abort x": advice, "cluster upgrade finalize --dry-run": "for the levels 2 to 7",
+	} {
+		_, notes, err := runCommand(t, time.Minute, "", binary(t), append(strings.Fields(line), "-b", p.clientAddr)...)
+		if !strings.Contains(string(notes), want) || (err != nil) != (want == advice) {
+			t.Errorf("%s: %v: %s\nwant %q", line, err, notes, want)
 		}
 	}
 }
