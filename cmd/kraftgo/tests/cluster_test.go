@@ -100,7 +100,7 @@ func TestClusterUpgrade(t *testing.T) {
 	if f == nil || f.Finalized < 1 || f.Finalized != f.Max || f.Pending || len(report.Unresponsive)+len(report.Behind) > 0 {
 		t.Fatalf("got the feature %+v of %+v, want the highest level finalized, and all brokers to support it", f, report)
 	}
-	if got := sh.Must(t, "", "cluster", "upgrade", "status"); !regexp.MustCompile(`kraftgo.version +8 +1-8\n`).MatchString(got) {
+	if got := sh.Must(t, "", "cluster", "upgrade", "status"); !regexp.MustCompile(`kraftgo.version +8 +7-8\n`).MatchString(got) {
 		t.Errorf("want kraftgo.version finalized at 8, got\n%s", got)
 	}
 	_, stderr, code := sh.Run("", "cluster", "upgrade", "finalize", "--dry-run")
