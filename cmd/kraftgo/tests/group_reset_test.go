@@ -45,7 +45,7 @@ func TestCommandsTakePartitionsInBothSpellings(t *testing.T) {
 		}
 	}
 	sh.Ends(t, 0, "", "group reset g --topic pay:2 --topic pay --to end", "NEW pay 0 0 0 pay 1 - 0 pay 2 1 2 nothing")
-	sh.Ends(t, 0, "", "topic trim pay:2 --until end", "NEW START pay 2 0 2 nothing")
+	sh.Ends(t, 0, "", "topic trim pay:2 --until end", "NEW START pay 2 0 2 warning: 1 group has not yet read all of these records: g nothing")
 	sh.Ends(t, 1, "", "group reset g --topic pay:2 -p 1 --to end", "in only one of them")
 	sh.Ends(t, 1, "", "group reset g --topic pay: --to end", "want a topic")
 	sh.Ends(t, 2, "", "group reset g --topic pay:3 --to end", "no partition 3")
