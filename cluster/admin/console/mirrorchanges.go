@@ -75,7 +75,7 @@ func (v *visit) planSwitch(ctx context.Context, do switchFunc, command string, f
 		case err == nil && len(result.Refusals) > 0:
 			return errors.New("no topic was made writable: " + operate.FormatNames(result.Refusals))
 		}
-		c.Done = "Made " + counted(len(result.Topics), "topic") + " writable. Start the producers and consumers with this cluster's address."
+		c.Done = "Writable now: " + counted(len(result.Topics), "topic") + ". Start the producers and consumers with this cluster's address."
 		if len(result.Warnings) > 0 {
 			c.Done += " Warning: " + operate.FormatNames(result.Warnings) + "."
 		}

@@ -125,7 +125,7 @@ func TestAFailoverCoversOnlyTheReviewedTopics(t *testing.T) {
 	if mirrors.CheckWritable(w.ctx, w.cluster, "rescued") == nil {
 		t.Fatal("topic rescued is writable before the new review is confirmed")
 	}
-	u.confirm(review, "old", http.StatusOK, "Start the producers")
+	u.confirm(review, "old", http.StatusOK, "Writable now: 2 topics. Start the producers")
 	w.check(mirrors.CheckWritable(w.ctx, w.cluster, "rescued"))
 }
 
