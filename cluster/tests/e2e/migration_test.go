@@ -129,6 +129,30 @@ func killMigration(u *upgradeRun, nodes ...*process) {
 	}
 }
 
+// A node that was down while the last release finalized needs no flag, also if its only peer cannot form a quorum without it.
+func TestANodeThatMissedTheFinalizeCompletesTheQuorum(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	m := startMixedCluster(t, releasedBinary(t, releaseOfLevel6))
+	last := releasedBinary(t, lastRelease)
+	for _, p := range m.nodes {
+		m.switchProgram(p, last)
+	}
+	peer, lost, late := m.nodes[0], m.nodes[1], m.nodes[2]
+	late.stop()
+	if _, notes, err := runCommand(t, time.Minute, "", last, "cluster", "upgrade", "finalize", "-b", peer.clientAddr); err != nil {
+		t.Fatalf("finalize: %v: %s", err, notes)
+	}
+	peer.stop()
+	lost.kill()
+
+	peer.program, late.program = m.current, m.current
+	peer.launch("start")
+	m.waitUntil("the peer waits", func() bool { return strings.Contains(peer.stderr.String(), "waiting for a controller") })
+	late.restart()
+	peer.awaitReady()
+}
+
 // Commands still say what a cluster of an older level lacks, and what its finalizing would turn on.
 func TestCommandsExplainAnOlderCluster(t *testing.T) {
 	tier.Second(t)
