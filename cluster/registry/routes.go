@@ -237,7 +237,7 @@ func (c *call) decodeBody(into any) error {
 	}
 	err := json.Unmarshal(textfile.Decode(c.Body), into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		err = fmt.Errorf("the field %q cannot be this %s", wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], wrong.Value)
+		err = fmt.Errorf("the field %q cannot be this %s", wrong.Field, wrong.Value)
 	} else if ok {
 		err = errors.New("it must be an object")
 	}

@@ -17,17 +17,27 @@ import (
 type avroDecoder struct {
 	schema *avro.Schema
 	root   *avro.SchemaNode
-	// fields has the names of the fields of each record type, in the order of the schema. The key
-	// is the full name of the record type.
-	fields            map[string][]string
-	fieldTypes        map[string][]avro.SchemaField // of the same records
-	valuesLeft        int                           // how many more values the data may have
-	hasAmbiguousUnion bool                          // see avroSimplifier
+	// fields has the names of the fields of each record type, in the order of the schema.
+	fields            map[avroName][]string
+	fieldTypes        map[avroName][]avro.SchemaField // of the same records
+	valuesLeft        int                             // how many more values the data may have
+	hasAmbiguousUnion bool                            // see avroSimplifier
 	output            output
 }
 
+// avroName identifies a named type.
+type avroName struct{ namespace, name string }
+
+// avroNameOf returns the same name, whether or not the node has its namespace in a dotted name.
+func avroNameOf(node *avro.SchemaNode) avroName {
+	if namespace, name, isDotted := strings.CutLast(node.Name, "."); isDotted {
+		return avroName{namespace, name}
+	}
+	return avroName{node.Namespace, node.Name}
+}
+
 func newAvroDecoder(text string, needed []source, o output) (decodeFunc, error) {
-	d := &avroDecoder{fields: map[string][]string{}, fieldTypes: map[string][]avro.SchemaField{}, output: o}
+	d := &avroDecoder{fields: map[avroName][]string{}, fieldTypes: map[avroName][]avro.SchemaField{}, output: o}
 	options := d.options()
 	cache, simplifier := avro.SchemaCache{}, avroSimplifier{}
 	parse := func(text string) (*avro.Schema, error) {
@@ -71,10 +81,7 @@ func (d *avroDecoder) addFields(node *avro.SchemaNode) {
 		return
 	}
 	if len(node.Fields) > 0 {
-		name := node.Name
-		if node.Namespace != "" && !strings.Contains(name, ".") {
-			name = node.Namespace + "." + name
-		}
+		name := avroNameOf(node)
 		names := make([]string, len(node.Fields))
 		for i := range node.Fields {
 			names[i] = node.Fields[i].Name
@@ -155,13 +162,14 @@ func (d *avroDecoder) record(v any, node *avro.SchemaNode) (any, error) {
 	if !ok {
 		return nil, avro.ErrSkipCustomType
 	}
+	name := avroNameOf(node)
 	if d.dropsTags() {
-		fields := d.fieldTypes[node.Name]
+		fields := d.fieldTypes[name]
 		for i := range fields {
 			values[fields[i].Name] = dropNeedlessTags(&fields[i].Type, values[fields[i].Name])
 		}
 	}
-	return avroRecord{d.fields[node.Name], values}, d.count(len(values))
+	return avroRecord{d.fields[name], values}, d.count(len(values))
 }
 
 func (d *avroDecoder) array(v any, _ *avro.SchemaNode) (any, error) {

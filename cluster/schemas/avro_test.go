@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -136,9 +137,12 @@ func TestAvroReferences(t *testing.T) {
 func TestAvroBombs(t *testing.T) {
 	wait.Long(t)
 	d := decoderForAvro(t, `{"type":"array","items":{"type":"array","items":"null"}}`)
-	block := join(4096, 0)
-	bomb := append(encodeInt(100_000), []byte(strings.Repeat(string(block), 100_000))...)
-	expectReason(t, d, withID(1, append(bomb, 0)...), TooLarge, "far more values than bytes")
+	bomb := func(arrays int) []byte {
+		return withID(1, join(arrays, bytes.Repeat(join(4096, 0), arrays), 0)...)
+	}
+	expectReason(t, d, bomb(50_000), TooLarge, "far more values than bytes")
+	// The limit grows with the data, and so the library's fixed one comes first here.
+	expectReason(t, d, bomb(100_000), Unfit, "zero-byte items")
 	expectText(t, d, withID(1, join(1, 2, 0, 0)...), `[[null,null]]`)
 
 	// Each record has two of the next kind, and the last one has no fields.

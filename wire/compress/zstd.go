@@ -49,7 +49,8 @@ func appendZstd(dst, src []byte, level int) ([]byte, error) {
 	if level == DefaultLevel || level == 0 {
 		level = zstdDefault
 	}
-	speed := zstd.EncoderLevelFromZstd(level)
+	// The library has a further speed, but that is 5 to 40 times slower, and takes 30 MB for each encoder.
+	speed := min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression)
 	w := &zstdWriters[speed]
 	w.once.Do(func() {
 		// No checksum is needed, since the batch has one. With the option WithZeroFrames, the

@@ -2,9 +2,8 @@ package escape
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // lineEnds are the two characters at which Python and JavaScript end a line.

@@ -13,13 +13,17 @@ func FuzzJSONStringIsThatOfTheStandardLibrary(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		want := bytes.NewBufferString("before")
-		e := json.NewEncoder(want)
+		encoded := bytes.NewBufferString("before")
+		e := json.NewEncoder(encoded)
 		e.SetEscapeHTML(false)
-		if err := e.Encode(text); err != nil || !utf8.ValidString(text) && strings.Contains(text, "\ufffd") { // that may be escaped or not
-			return
+		if err := e.Encode(text); err != nil {
+			t.Fatal(err)
 		}
-		if got, isUTF8 := AppendJSONString([]byte("before"), text); string(got)+"\n" != want.String() || isUTF8 != utf8.ValidString(text) {
+		want := encoded.String()
+		if !utf8.ValidString(text) {
+			want = strings.ReplaceAll(want, "\ufffd", `\ufffd`)
+		}
+		if got, isUTF8 := AppendJSONString([]byte("before"), text); string(got)+"\n" != want || isUTF8 != utf8.ValidString(text) {
 			t.Errorf("%q: got %s and %t, want %s", text, got, isUTF8, want)
 		}
 	})

@@ -39,7 +39,7 @@ func TestNoPlanIsMisread(t *testing.T) {
 		strings.Replace(whole, "partitions", "partition", 1):             `did you mean "partitions"?`,
 		strings.Replace(whole, "replicas", "replica", 1):                 `did you mean "replicas"?`,
 		strings.Replace(whole, `"version":1`, `"partitions":[]`, 1):      `"partitions" twice`,
-		strings.Replace(whole, `"partition":1`, `"partition":"1"`, 1):    "partitions.partition is a string, and is to be a whole number",
+		strings.Replace(whole, `"partition":1`, `"partition":"1"`, 1):    "partitions.0.partition is a string, and is to be a whole number",
 		strings.Replace(whole, `"version":1`, `"version":2`, 1):          "version 2",
 		"[" + whole + "]": "it is a JSON array",
 		"Current partition replica assignment\n" + whole: "keep only the last line",

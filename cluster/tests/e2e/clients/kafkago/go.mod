@@ -1,6 +1,6 @@
 module github.com/kraftgo/kraftgo/cluster/tests/e2e/clients/kafkago
 
-go 1.26
+go 1.27.0
 
 require github.com/segmentio/kafka-go v0.4.51
 
