@@ -257,7 +257,7 @@
     for (const other of findAll(document, ".tools")) other.hidden = other !== tools;
     activeField = field;
     // A summary is a button itself, and cannot contain others.
-    if (field.matches("summary")) field.parentElement?.before(tools);
+    if (field.localName === "summary") field.parentElement?.before(tools);
     else field.append(tools);
     find(tools, "[data-take=field]")?.toggleAttribute("hidden", "range" in field.dataset && !viewer.matches("[data-source]"));
     find(tools, "[data-column]")?.toggleAttribute("hidden", !field.matches(".halves > :first-child *") || field.dataset.path === ".");
