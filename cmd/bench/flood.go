@@ -36,7 +36,7 @@ func (b *floodBench) parse(args []string) error {
 	flags.StringVar(&b.binary, "kraftgo", "", "path of the kraftgo binary")
 	flags.StringVar(&b.logs, "logs", "", "keep the logs of the nodes in this directory")
 	flags.DurationVar(&b.duration, "for", 5*time.Minute, "how long the flood lasts")
-	flags.DurationVar(&b.patience, "timeout", 30*time.Second, "how long a careless client waits for a login or a response, before it connects anew")
+	flags.DurationVar(&b.patience, "timeout", 30*time.Second, "how long a careless client waits for a login or a response, before it connects again")
 	flags.IntVar(&b.memoryMiB, "memory", 256, "the MiB that each node finds on its machine; the run fails if a node takes more")
 	flags.IntVar(&b.files, "files", 0, "how many files each node may open (default: as this process)")
 	flags.IntVar(&b.clients, "clients", 0, "how many careless clients each address has (default: by the load)")

@@ -205,7 +205,7 @@ func (c *floodCluster) checkFencings() error {
 		aside += bytes.Count(log, []byte(setAsideMessage))
 		size += len(log)
 	}
-	fmt.Printf("brokers fenced: %d; set aside: %d; logged: %d KiB\n", fenced, aside, size>>10)
+	fmt.Printf("brokers fenced: %d; demoted: %d; logged: %d KiB\n", fenced, aside, size>>10)
 	if fenced > 0 {
 		return errors.New("a broker was fenced")
 	}

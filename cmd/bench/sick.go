@@ -133,7 +133,7 @@ func sickCommand(args []string) error {
 	fmt.Printf("Three brokers, %d partitions with three replicas, acks=all, %d records a second to each partition, faults of %s. ", b.partitions, b.rate, b.duration)
 	fmt.Printf("A p90 is that of the worst partition, for the records that were sent within %s. It is usual within %s of the partition's p90 before. ", b.window, usualMargin)
 	fmt.Print("A record that waits until the fault ends counts with that time.\n\n")
-	fmt.Print("| fault | victim | brokers | p90 before | worst p90 | usual from | worst p90 from 15 s | lost | set aside | health first said |\n|---|---|---|---|---|---|---|---|---|---|\n")
+	fmt.Print("| fault | victim | brokers | p90 before | worst p90 | usual from | worst p90 from 15 s | lost | demoted | health first said |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	var errs []error
 	for _, c := range b.cases() {
 		if err := b.runApart(ctx, c); err != nil && ctx.Err() == nil {

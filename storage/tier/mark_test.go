@@ -10,7 +10,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage/logcopy"
 )
 
-func (k *keeper) keepMark(m storage.TierMark) error {
+func (k *checkpointStore) keepMark(m storage.TierMark) error {
 	k.Tier = m
 	return nil
 }

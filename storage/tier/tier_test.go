@@ -32,13 +32,13 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// keeper stores at once.
-type keeper struct{ storage.Kept }
+// checkpointStore stores at once.
+type checkpointStore struct{ storage.Kept }
 
-func (*keeper) Note(wire.Offset)            {}
-func (*keeper) LowerTo(wire.Offset) error   { return nil }
-func (k *keeper) Start(o wire.Offset) error { k.LogStart = o; return nil }
-func (k *keeper) Begin() error              { k.Started = true; return nil }
+func (*checkpointStore) Note(wire.Offset)            {}
+func (*checkpointStore) LowerTo(wire.Offset) error   { return nil }
+func (k *checkpointStore) Start(o wire.Offset) error { k.LogStart = o; return nil }
+func (k *checkpointStore) Begin() error              { k.Started = true; return nil }
 
 // world has a log with a tier, and its twin without one.
 type world struct {
@@ -49,7 +49,7 @@ type world struct {
 	chain     bucket.Chain
 	log, twin *storage.Log
 	files     *vfs.Mem
-	keeper    *keeper
+	keeper    *checkpointStore
 	epoch     wire.LeaderEpoch
 	sequences [3]wire.Sequence
 
@@ -80,7 +80,7 @@ func (w *world) newReader() {
 }
 
 func (w *world) open(files *vfs.Mem, kept storage.Kept) {
-	k := &keeper{kept}
+	k := &checkpointStore{kept}
 	w.files, w.keeper, w.steps, w.crashed = files, k, -1, nil
 	log, report, err := storage.Open(storage.Config{Dir: "/log", Kept: kept, Keeper: k, KeepTierMark: k.keepMark, Schedule: func(*storage.Log) {}, FS: vfs.Inject(files, func(vfs.Op, string) error {
 		if w.steps--; w.steps == 0 {
@@ -271,20 +271,20 @@ func TestALogWithATierReadsLikeItsTwin(t *testing.T) {
 	}
 }
 
-// fileKeeper remembers the file that was created last, since a cached piece has no name.
-type fileKeeper struct {
+// recordingFS remembers the file that was created last, since a cached piece has no name.
+type recordingFS struct {
 	vfs.FS
 	last atomic.Pointer[vfs.File]
 }
 
-func (k *fileKeeper) Create(name string) (vfs.File, error) {
+func (k *recordingFS) Create(name string) (vfs.File, error) {
 	f, err := k.FS.Create(name)
 	k.last.Store(&f)
 	return f, err
 }
 
 func TestACorruptCachedPieceIsDownloadedAgain(t *testing.T) {
-	w, files := newWorld(t, 2), &fileKeeper{FS: vfs.NewMem()}
+	w, files := newWorld(t, 2), &recordingFS{FS: vfs.NewMem()}
 	for deadline := wait.NewDeadline(t); w.log.LocalStart() < 100; {
 		deadline.Check("the local log starts at %d, want 100", w.log.LocalStart())
 		w.append()
