@@ -33,9 +33,21 @@ func launchMigration(nodes ...*process) {
 // wantRefusal checks that this release does not start a stopped node.
 func (p *process) wantRefusal(text string, args ...string) {
 	p.t.Helper()
-	_, notes, err := runCommand(p.t, time.Minute, "", binary(p.t), append(append([]string{"start", "--data", p.dir}, args...), p.args...)...)
-	if err == nil || !strings.Contains(string(notes), text) {
-		p.t.Fatalf("a start with %q: %v: %s\nwant a refusal with %q", args, err, notes, text)
+	p.program = binary(p.t)
+	p.launch("start", args...)
+	p.awaitRefusal(text)
+}
+
+// awaitRefusal waits until a node that was launched has ended with an error that has the text.
+func (p *process) awaitRefusal(text string) {
+	p.t.Helper()
+	select {
+	case <-p.exited:
+	case <-time.After(time.Minute):
+		p.t.Fatalf("the node still runs: %s\nwant a refusal with %q", p.stderr, text)
+	}
+	if p.cmd.ProcessState.Success() || !strings.Contains(p.stderr.String(), text) {
+		p.t.Fatalf("the node has ended with %v: %s\nwant a refusal with %q", p.cmd.ProcessState, p.stderr, text)
 	}
 }
 
@@ -76,13 +88,7 @@ func TestAMigrationSurvivesKills(t *testing.T) {
 			launchMigration(a)
 			u.waitUntil("the node waits", func() bool { return strings.Contains(a.stderr.String(), "waiting for a controller") })
 			b.launch("start")
-			select {
-			case <-a.exited:
-			case <-u.ctx.Done():
-			}
-			if notes := a.stderr.String(); !strings.Contains(notes, "while an older release runs at") {
-				t.Fatalf("the waiting node has ended with:\n%s\nwant it to name the older release", notes)
-			}
+			a.awaitRefusal("while an older release runs at")
 			b.kill()
 
 			killMigration(u, a, b)
