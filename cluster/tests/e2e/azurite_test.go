@@ -5,8 +5,11 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/sas"
+
+	"github.com/kraftgo/kraftgo/storage/bucket/store"
 )
 
 const azuriteAccount = "kraftgo"
@@ -19,7 +22,7 @@ func (l s3Login) azureVariable() string {
 	if l == s3Writer {
 		return "AZURE_STORAGE_KEY=" + l.secret
 	}
-	signature, err := sas.BlobSignatureValues{ContainerName: s3Bucket, Permissions: "rl", ExpiryTime: time.Now().UTC().Add(48 * time.Hour)}.SignWithSharedKey(azuriteKey)
+	signature, err := sas.BlobSignatureValues{Version: string(store.AzureAPI), ContainerName: s3Bucket, Permissions: "rl", ExpiryTime: time.Now().UTC().Add(48 * time.Hour)}.SignWithSharedKey(azuriteKey)
 	if err != nil {
 		panic(err)
 	}
@@ -33,7 +36,8 @@ func (s *s3Server) setUpAzurite(node, home string) {
 		"--disableTelemetry", "--silent", "--blobHost", host, "--blobPort", port, "--location", s.dir,
 	}
 	s.startFirst()
-	client, err := container.NewClientWithSharedKeyCredential("http://"+filepath.Join(s.endpoint, azuriteAccount, s3Bucket), azuriteKey, nil)
+	options := &container.ClientOptions{PerCallPolicies: []policy.Policy{store.AzureAPI}}
+	client, err := container.NewClientWithSharedKeyCredential("http://"+filepath.Join(s.endpoint, azuriteAccount, s3Bucket), azuriteKey, options)
 	if err == nil {
 		_, err = client.Create(s.t.Context(), nil)
 	}

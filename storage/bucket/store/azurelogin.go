@@ -34,6 +34,7 @@ func (l azureLogin) newClient() (*container.Client, error) {
 	transport := &azureTransport{next: watchedTransport{base}}
 	options := &container.ClientOptions{ClientOptions: azcore.ClientOptions{
 		Transport: transport, Retry: policy.RetryOptions{MaxRetries: s3Tries - 1, RetryDelay: 100 * time.Millisecond},
+		PerCallPolicies: []policy.Policy{AzureAPI},
 	}}
 	if key := variable("AZURE_STORAGE_KEY"); key != "" {
 		credential, err := container.NewSharedKeyCredential(l.account, key)
@@ -72,6 +73,7 @@ func sharedAccessSignature() (url.Values, error) {
 
 // identity needs no discovery of the authority, since only the operator can set AZURE_AUTHORITY_HOST.
 func (l azureLogin) identity(options azcore.ClientOptions) (azcore.TokenCredential, error) {
+	options.PerCallPolicies = nil // they are for the storage service
 	client, tenant, secret := variable("AZURE_CLIENT_ID"), variable("AZURE_TENANT_ID"), variable("AZURE_CLIENT_SECRET")
 	tokenFile := variable("AZURE_FEDERATED_TOKEN_FILE")
 	switch {
@@ -92,6 +94,18 @@ func (l azureLogin) identity(options azcore.ClientOptions) (azcore.TokenCredenti
 		return azidentity.NewManagedIdentityCredential(managed)
 	}
 	return nil, errors.New("there are none: set AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN, AZURE_FEDERATED_TOKEN_FILE or AZURE_CLIENT_SECRET, or add instance-role=true to the address for a managed identity")
+}
+
+// AzureAPI is the version of the storage API that each request names. The library would name its newest one, which
+// Azurite refuses until a later release.
+const AzureAPI azureAPI = "2026-06-06"
+
+type azureAPI string
+
+func (v azureAPI) Do(r *policy.Request) (*http.Response, error) {
+	header := map[string][]string(r.Raw().Header) // the library does not use the canonical name
+	header["x-ms-version"] = []string{string(v)}
+	return r.Next()
 }
 
 type azureIdentity struct{ azcore.TokenCredential }
