@@ -9,12 +9,12 @@ import (
 )
 
 // compileJava compiles source files with the jars of an installed client, and returns the class
-// path to run them.
+// path to run them. The classes also run on Java 17, which old clients need.
 func compileJava(t *testing.T, name string, sources ...string) string {
 	t.Helper()
 	jars := filepath.Join(requireClient(t, name, "java", "javac"), "jars", "*")
 	out := t.TempDir()
-	args := []string{"-nowarn", "-Xlint:none", "-d", out, "-cp", jars}
+	args := []string{"--release", "17", "-nowarn", "-Xlint:none", "-d", out, "-cp", jars}
 	for _, s := range sources {
 		args = append(args, clientSource(t, "java", s))
 	}

@@ -23,7 +23,11 @@ import (
 func javaCommand(t *testing.T, name, topicsDir string) []string {
 	t.Helper()
 	path := compileJava(t, name, "Matrix.java", "consume-2.4/Consume.java", topicsDir+"/Topics.java", "Token.java")
-	return []string{"java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", path, "Matrix"}
+	java := "java"
+	if name == "java28" { // its SASL calls Subject.getSubject, which fails since Java 24
+		java = filepath.Join(clientsHome(t), "jdk17", "conda", "lib", "jvm", "bin", "java")
+	}
+	return []string{java, "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", path, "Matrix"}
 }
 
 func pythonCommand(t *testing.T, name string) []string {
