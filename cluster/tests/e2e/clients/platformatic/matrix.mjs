@@ -8,7 +8,6 @@
 // name of the file. The file has the client's options in JSON, among them bootstrapBrokers.
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
-import zlib from 'node:zlib'
 
 const [directory, bootstrap, count] = process.argv.slice(2)
 const { Admin, Consumer, Producer, stringDeserializers, stringSerializers } = await import(directory + '/node_modules/@platformatic/kafka/dist/index.js')
@@ -155,8 +154,7 @@ await check('create, describe, configure, delete topics', async () => {
   want(topics.includes('made') && !topics.includes('gone'), JSON.stringify(topics))
 })
 
-// Node has ZSTD since 22.15.
-const codecs = ['none', 'gzip', 'snappy', 'lz4', ...(zlib.zstdCompressSync ? ['zstd'] : [])]
+const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 for (const compression of codecs) {
   for (const [name, options] of Object.entries({ 0: { acks: 0 }, 1: { acks: 1 }, all: { acks: -1 }, idempotent: { acks: -1, idempotent: true } })) {
     await check(`produce ${compression} acks=${name}, consume`, async () => {
@@ -196,7 +194,7 @@ await check('group: two members, one leaves, one joins', async () => {
   await seen.wait(records)
   await until('all records are committed', () => hasCommitted(records))
   const groups = await admin.describeGroups({ groups: ['g'] })
-  want(groups.get('g').state === 'STABLE' && groups.get('g').members.size === 2, JSON.stringify([...groups]))
+  want(groups.get('g').state === 'Stable' && groups.get('g').members.size === 2, JSON.stringify([...groups]))
   await a.leave()
   await c.leave()
   await admin.deleteGroups({ groups: ['g'] })
