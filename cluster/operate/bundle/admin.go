@@ -28,7 +28,7 @@ var adminPaths = []struct {
 	file, path string
 	add        func(b *Bundle, name string, content []byte)
 }{
-	{"metrics.txt", "/metrics", (*Bundle).addText},
+	{"metrics.txt", "/metrics", (*Bundle).addMetrics},
 	{"replicas.json", "/debug/replicas", (*Bundle).addData},
 	{"metadata-hash.json", "/debug/metadata", (*Bundle).addData},
 	{"goroutines.txt", "/debug/pprof/goroutine?debug=2", (*Bundle).addData},

@@ -103,6 +103,10 @@ func (b *Bundle) noteMissing(what string, why error) {
 // like a secret.
 func (b *Bundle) addText(name string, text []byte) { b.addBinary(name, b.redactor.clean(text)) }
 
+func (b *Bundle) addMetrics(name string, text []byte) {
+	b.addBinary(name, b.redactor.cleanMetrics(text))
+}
+
 // addData adds a text that is made of names and numbers. It removes the known secrets, but not all
 // that looks like a secret, since names can look like one: partition 0 of a topic called token is
 // written as token:0.

@@ -1,11 +1,14 @@
 package bundle
 
 import (
+	"bytes"
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/kraftgo/kraftgo/metadata/config"
 )
@@ -66,7 +69,10 @@ func Secrets(properties map[string]string) []string {
 }
 
 // redactor removes secrets from texts.
-type redactor struct{ known []string }
+type redactor struct {
+	known   []string
+	cleaned *sync.Map // the results of cleanValue
+}
 
 // newRedactor returns a redactor that also removes the known secrets, wherever they are. Those that
 // are so short that they can be parts of other words are not looked for.
@@ -79,7 +85,7 @@ func newRedactor(known []string) redactor {
 		}
 	}
 	slices.SortFunc(known, func(a, b string) int { return len(b) - len(a) }) // the longest first, since a shorter one may be a part of it
-	return redactor{known}
+	return redactor{known, &sync.Map{}}
 }
 
 // clean returns a text without the secrets in it.
@@ -94,6 +100,30 @@ func (r redactor) clean(text []byte) []byte {
 		text = p.ReplaceAll(text, []byte("${1}"+leftOut+"${2}"))
 	}
 	return r.removeKnown(text)
+}
+
+// cleanValue is clean for a short text that recurs. The patterns read only about a megabyte per second.
+func (r redactor) cleanValue(value string) string {
+	clean, ok := r.cleaned.Load(value)
+	if !ok {
+		clean = string(r.clean([]byte(value)))
+		r.cleaned.Store(value, clean)
+	}
+	return clean.(string)
+}
+
+// cleanMetrics is clean for the text format of Prometheus, in which only the labels have texts of users.
+func (r redactor) cleanMetrics(metrics []byte) []byte {
+	out := make([]byte, 0, len(metrics))
+	for line := range bytes.Lines(metrics) {
+		name, rest, _ := bytes.Cut(line, []byte("{"))
+		if labels, value, ok := bytes.CutLast(rest, []byte("}")); ok {
+			out = fmt.Appendf(out, "%s{%s}%s", name, r.cleanValue(string(labels)), value)
+		} else {
+			out = append(out, line...)
+		}
+	}
+	return r.removeKnown(out)
 }
 
 // removeKnown returns a text without the known secrets. It keeps what only looks like one.
@@ -130,7 +160,7 @@ func (r redactor) cleanSettings(settings map[string]string) map[string]string {
 		if isSecret(name) && value != "" {
 			value = leftOut
 		}
-		out[name] = string(r.clean([]byte(value)))
+		out[name] = r.cleanValue(value)
 	}
 	return out
 }

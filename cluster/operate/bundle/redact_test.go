@@ -74,6 +74,18 @@ func TestSettingsAreCleaned(t *testing.T) {
 	}
 }
 
+func TestLabelsOfMetricsAreCleaned(t *testing.T) {
+	const metrics = `# HELP requests Requests with a token: all.
+requests{client="{a} password=PLANTED",topic="t"} 1
+bytes{client="{a} password=PLANTED",topic="t"} 2
+bytes{client="KNOWN"} 3
+up 1`
+	want := strings.NewReplacer("PLANTED", leftOut, "KNOWN", leftOut).Replace(metrics)
+	if got := newRedactor([]string{"KNOWN"}).cleanMetrics([]byte(metrics)); string(got) != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
 // The properties of a client have passwords under names that are also settings of brokers.
 func TestSecretsOfClientsAreHidden(t *testing.T) {
 	for _, name := range []string{"ssl.keystore.password", "ssl.key.password", "ssl.keystore.key", "ssl.truststore.password", "sasl.jaas.config", "sasl.password", "basic.auth.user.info", "bearer.auth.token"} {
