@@ -225,7 +225,7 @@ func startThreeVoters(t *testing.T) (*network, []*voter) {
 			Dir: t.TempDir(), ID: v.id, Address: v.addr, Bootstrap: i == 0, Metadata: local, Streams: n.addHost(v.addr),
 			ElectionTimeout: 200 * time.Millisecond, WriteDeadline: 3 * time.Second,
 			Fatal:     func(err error) { v.fatal <- err },
-			wrapStore: func(s Store) Store { v.store.Store = s; return v.store },
+			WrapStore: func(s Store) Store { v.store.Store = s; return v.store },
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -69,8 +69,8 @@ type Options struct {
 	Snapshots raft.SnapshotStore
 	// OnElected is set by simulations. raft's main loop calls it as soon as this node takes itself for the winner of a term.
 	OnElected func(wire.Term)
-
-	wrapStore func(Store) Store // set by tests: returns a store that can fail
+	// WrapStore is set by tests and simulations. It returns a store that can fail.
+	WrapStore func(Store) Store
 }
 
 // Quorum is this node's part in the metadata quorum. A node that is not a member of the quorum has
@@ -130,8 +130,8 @@ func Open(opts Options) (*Quorum, error) {
 		inner, q.storeCloser, q.snapshots = file, file, snapshots
 		lastUnchecked = file.atOpen.lastUnchecked
 	}
-	if opts.wrapStore != nil {
-		inner = opts.wrapStore(inner)
+	if opts.WrapStore != nil {
+		inner = opts.WrapStore(inner)
 	}
 	if opts.MakeRoom != nil {
 		inner = roomyStore{inner, opts.MakeRoom}

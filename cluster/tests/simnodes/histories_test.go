@@ -4,6 +4,7 @@ package simnodes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -195,7 +196,13 @@ func (h *historyRun) write(batches int) {
 		for _, at := range h.served() {
 			records = append(records, &kgo.Record{Topic: at.Topic, Partition: int32(at.Partition), Value: fmt.Appendf(nil, "%06d", h.writes)})
 		}
-		h.must(client.ProduceSync(ctx, records...).FirstErr())
+		var failures []error
+		for _, result := range client.ProduceSync(ctx, records...) {
+			if r := result.Record; result.Err != nil {
+				failures = append(failures, fmt.Errorf("write %d to %s-%d: %w", h.writes, r.Topic, r.Partition, result.Err))
+			}
+		}
+		h.must(errors.Join(failures...))
 		for _, r := range records {
 			h.model[wire.TopicPartition{Topic: r.Topic, Partition: wire.Partition(r.Partition)}].records[r.Offset] = "=" + string(r.Value)
 		}
@@ -326,4 +333,22 @@ func (h *historyRun) compare(reader string, at wire.TopicPartition, got committe
 	if want := h.model[at]; got.start != want.start || !maps.Equal(got.records, want.records) {
 		h.must(fmt.Errorf("%s has other records of %s than its history: from offset %d\n%v, want from %d\n%v", reader, at, got.start, got.records, want.start, want.records))
 	}
+}
+
+// The disasters rely on this: what a killed node's goroutines still do changes no metadata, also if it is the only voter.
+func TestAKilledVoterCommitsNothing(t *testing.T) {
+	runHistory(t, func(h *historyRun) {
+		voter, _ := h.startPair()
+		h.createHistoryTopic("one")
+		h.awaitInSync()
+		h.write(3)
+		voter.detach()
+		h.pause(time.Millisecond) // for an entry that was stored already
+		before := voter.image().Index()
+		h.pause(5 * time.Second)
+		if after := voter.image().Index(); after != before {
+			h.addFailure("the metadata went from index %d to %d after the end of the process", before, after)
+		}
+		voter.kill()
+	})
 }

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/kraftgo/kraftgo/cluster"
 	"github.com/kraftgo/kraftgo/cluster/host/space"
 	"github.com/kraftgo/kraftgo/cluster/node/disks"
@@ -37,7 +39,8 @@ var errDenied = errors.New("injected: this node has no permission")
 type simProcess struct {
 	*cluster.Node
 	hooks.Parts
-	Config cluster.Config
+	Config     cluster.Config
+	isDetached atomic.Bool // see [simNode.detach]
 }
 
 // simNode is a node of a simulation, with its disks and its place in the network. One process after
@@ -158,6 +161,9 @@ func (x *simNode) start(kind startKind) {
 	h.TuneQuorum = func(o *quorum.Options) {
 		tuneQuorum(o)
 		o.OnElected = func(term wire.Term) { s.noteController(x, o.ID, term) }
+		if s.hasRaftFiles {
+			o.WrapStore = func(files quorum.Store) quorum.Store { return detachableStore{files, n} }
+		}
 	}
 	var err error
 	if n.Node, err = cluster.Start(hooks.With(context.Background(), h), n.Config); err != nil {
@@ -220,6 +226,20 @@ func (x *simNode) openSockets(n *simProcess) error {
 	return nil
 }
 
+// detachableStore takes no entry from a process that has ended. An only voter would otherwise commit that its log
+// directories have failed, which is how the end looks to its goroutines.
+type detachableStore struct {
+	quorum.Store
+	process *simProcess
+}
+
+func (s detachableStore) StoreLogs(entries []*raft.Log) error {
+	if s.process.isDetached.Load() {
+		return errors.New("the process has ended")
+	}
+	return s.Store.StoreLogs(entries)
+}
+
 // createRaftFile creates an empty raft.db. The raft log of a simulated node is in memory, and not
 // in this file. But a node that starts takes the file as the sign that it has a metadata log.
 func (x *simNode) createRaftFile() error {
@@ -251,6 +271,7 @@ func (x *simNode) detach() {
 	}
 	x.checkFailure(n)
 	x.detached = true
+	n.isDetached.Store(true)
 	x.sim.net.Detach(x.host)
 	n.Steps().Cancel()
 	if x.disk != nil {
