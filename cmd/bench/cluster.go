@@ -71,7 +71,12 @@ func numberedDirs(dir string, count int) (out []string) {
 // startNodes starts a cluster with a node for each data directory. The names of the nodes' log
 // files begin with logPrefix. The command of each node also gets extraArgs. If a node does not
 // start, the others are stopped.
-func startNodes(binary, logPrefix string, dirs []string, extraArgs ...string) (nodes []*node, err error) {
+func startNodes(binary, logPrefix string, dirs []string, extraArgs ...string) ([]*node, error) {
+	return startNodesWith(binary, logPrefix, dirs, func(int) []string { return extraArgs })
+}
+
+// startNodesWith is startNodes with other arguments for each node.
+func startNodesWith(binary, logPrefix string, dirs []string, argsOf func(i int) []string) (nodes []*node, err error) {
 	for i, dir := range dirs {
 		n := &node{dir: dir, log: fmt.Sprintf("%s%d.log", logPrefix, i+1)}
 		args := []string{"init"}
@@ -79,7 +84,7 @@ func startNodes(binary, logPrefix string, dirs []string, extraArgs ...string) (n
 			args = []string{"join", "--seed", nodes[0].gossip}
 		}
 		args = append(args, "--client", "127.0.0.1:0", "--internal", "127.0.0.1:0", "--gossip", "127.0.0.1:0")
-		if err := n.start(binary, append(args, extraArgs...)...); err != nil {
+		if err := n.start(binary, append(args, argsOf(i)...)...); err != nil {
 			return nodes, errors.Join(err, stopNodes(nodes))
 		}
 		nodes = append(nodes, n)

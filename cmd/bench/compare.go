@@ -394,7 +394,9 @@ func (c *comparison) run(w workload, b *broker) (m measurement, topic string, er
 	}
 	load := w.load
 	if w.isCrowd {
-		load = append(slices.Clone(load), "-pid", strconv.Itoa(b.pids[0]))
+		for _, pid := range b.pids {
+			load = append(slices.Clone(load), "-pid", strconv.Itoa(pid))
+		}
 	}
 	if w.isCold {
 		if err := c.dropCachedLogs(b, topic); err != nil {

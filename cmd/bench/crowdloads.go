@@ -8,20 +8,26 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
+	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// crowd is a load of many clients on one broker. Each client has its own connection, and sends one
-// prepared request at a time.
+// crowd is a load of many clients. Each client has its own connection, and sends one prepared request
+// at a time. Only writers can use more than one broker.
 type crowd struct {
 	*load
 	clients int
 	seconds float64
-	pid     int // of the broker; 0: its CPU time and memory are not measured
+	pids    []int    // of the brokers whose CPU time and memory are measured
+	leaders []string // the address of each partition's leader
 
 	isMeasuring, isOver atomic.Bool
 	mu                  sync.Mutex
@@ -35,7 +41,13 @@ func newCrowd(name string, clients int) *crowd {
 	c := &crowd{load: newLoad(name)}
 	c.IntVar(&c.clients, "clients", clients, "how many connections")
 	c.Float64Var(&c.seconds, "seconds", 10, "how long the load is measured")
-	c.IntVar(&c.pid, "pid", 0, "process id of the broker, to measure its CPU time and memory")
+	c.Func("pid", "process id of a broker, to measure its CPU time and memory; can be repeated", func(text string) error {
+		pid, err := strconv.Atoi(text)
+		if !slices.Contains(c.pids, pid) { // the flags may be parsed twice
+			c.pids = append(c.pids, pid)
+		}
+		return err
+	})
 	return c
 }
 
@@ -55,13 +67,33 @@ func (c *crowd) setUp(args []string) error {
 		return err
 	}
 	defer client.Close()
-	return c.createTopic(context.Background(), client)
+	if err := c.createTopic(context.Background(), client); err != nil {
+		return err
+	}
+	return c.findLeaders(client)
 }
 
-// start connects a client, and calls step again and again until the load is over. The result of step
-// is the latency of one operation, or 0 if none was completed.
-func (c *crowd) start(step func(conn *preparedConn) (time.Duration, error)) error {
-	conn, err := dialPrepared(c.seed, c.authority)
+func (c *crowd) findLeaders(client *kgo.Client) error {
+	m, err := kadm.NewClient(client).Metadata(context.Background(), c.topic)
+	if err != nil {
+		return err
+	}
+	c.leaders = make([]string, c.partitions)
+	for i := range c.leaders {
+		leader := m.Topics[c.topic].Partitions[int32(i)].Leader
+		at := slices.IndexFunc(m.Brokers, func(b kadm.BrokerDetail) bool { return b.NodeID == leader })
+		if at < 0 {
+			return fmt.Errorf("partition %d of %s has no leader", i, c.topic)
+		}
+		c.leaders[i] = net.JoinHostPort(m.Brokers[at].Host, fmt.Sprint(m.Brokers[at].Port))
+	}
+	return nil
+}
+
+// start connects a client to a broker, and calls step again and again until the load is over. The result
+// of step is the latency of one operation, or 0 if none was completed.
+func (c *crowd) start(addr string, step func(conn *preparedConn) (time.Duration, error)) error {
+	conn, err := dialPrepared(addr, c.authority)
 	if err != nil {
 		return err
 	}
@@ -86,10 +118,7 @@ func (c *crowd) start(step func(conn *preparedConn) (time.Duration, error)) erro
 
 // measure lets the clients warm up for a second, and measures them while work runs. Then it ends them.
 func (c *crowd) measure(work func() error) (r result, err error) {
-	b := &broker{}
-	if c.pid != 0 {
-		b.pids = []int{c.pid}
-	}
+	b := &broker{pids: c.pids}
 	pause(time.Second)
 	before, beforeErr := b.cpu()
 	begin, ownBefore := time.Now(), ownCPU()
@@ -133,7 +162,7 @@ func (c *crowd) startWriters(interval time.Duration) error {
 	for i := range c.clients {
 		request := prepareProduce(c.topic, int32(i%c.partitions), value)
 		offset, isFirst := interval*time.Duration(i)/time.Duration(c.clients), true
-		err := c.start(func(conn *preparedConn) (time.Duration, error) {
+		err := c.start(c.leaders[i%c.partitions], func(conn *preparedConn) (time.Duration, error) {
 			if isFirst { // the topic may have no leader yet
 				isFirst = false
 				return 0, retryFor(time.Minute, func() error { return conn.produce(request) })
@@ -187,7 +216,7 @@ func readersCommand(args []string) error {
 	end := conn.lastOffset() + 1
 	for range c.clients {
 		request := prepareFetch(c.topic, end)
-		err := c.start(func(conn *preparedConn) (time.Duration, error) {
+		err := c.start(c.seed, func(conn *preparedConn) (time.Duration, error) {
 			records, _, err := conn.fetch(request)
 			if len(records) == 0 {
 				return 0, err
@@ -199,7 +228,7 @@ func readersCommand(args []string) error {
 			return err
 		}
 	}
-	err = c.start(func(conn *preparedConn) (time.Duration, error) {
+	err = c.start(c.seed, func(conn *preparedConn) (time.Duration, error) {
 		pause(*interval - time.Since(begin)%max(*interval, 1))
 		return 0, write(conn)
 	})
@@ -233,7 +262,7 @@ func commitsCommand(args []string) error {
 			}})
 		}
 		sent := 0
-		err = c.start(func(conn *preparedConn) (time.Duration, error) {
+		err = c.start(c.seed, func(conn *preparedConn) (time.Duration, error) {
 			request, begin := requests[sent%groupsOfClient], time.Now()
 			if sent++; sent <= groupsOfClient { // the coordinator may be loading
 				return 0, retryFor(time.Minute, func() error { return conn.commit(request) })

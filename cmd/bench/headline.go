@@ -25,6 +25,7 @@ group.initial.rebalance.delay.ms=0, and as many replicas of internal topics as t
 The sides take turns, and those that wait are idle. Before a load is measured, Kafka runs it until its speed is level, and kraftgo runs it once.
 Kafka's topics are deleted after each run (file.delete.delay.ms=100). kraftgo frees space slowly, so it gets new nodes for each load instead.
 Full batches are those of franz-go: 64 KiB, a linger of 5 ms, no compression, six partitions. For latency and transactions it has no linger.
+Three brokers reach each other through a relay that delays their bytes by the round trip of the row. Clients have no delay.
 Small writers, committers and the cold reader send one prepared request at a time. In a failover, the libraries have their defaults.
 ` + librariesMethod
 
@@ -150,6 +151,11 @@ func (h *headline) scaled(d time.Duration) time.Duration { return time.Duration(
 
 // startKraftgo starts a cluster whose directory is removed when it is stopped.
 func (h *headline) startKraftgo(s side, brokers int) (*broker, error) {
+	return h.startKraftgoWith(s, make([][]string, brokers))
+}
+
+// startKraftgoWith is startKraftgo with further arguments for each node.
+func (h *headline) startKraftgoWith(s side, argsOfNodes [][]string) (*broker, error) {
 	dir, err := os.MkdirTemp(h.dir, "")
 	if err != nil {
 		return nil, err
@@ -158,10 +164,12 @@ func (h *headline) startKraftgo(s side, brokers int) (*broker, error) {
 	if s == unsynced {
 		args = []string{"--set", "log." + replicated}
 	}
-	b, err := startKraftgoCluster(h.binaries[s], dir+"/data", brokers, args...)
+	data := dir + "/data"
+	nodes, err := startNodesWith(h.binaries[s], data, numberedDirs(data, len(argsOfNodes)), func(i int) []string { return slices.Concat(args, argsOfNodes[i]) })
 	if err != nil {
 		return nil, errors.Join(err, printLogs(dir))
 	}
+	b := brokerOf(nodes)
 	stop := b.stop
 	b.stop = func() error { return errors.Join(stop(), os.RemoveAll(dir)) }
 	return b, nil

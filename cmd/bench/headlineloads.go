@@ -48,7 +48,7 @@ func (h *headline) oneBroker() error {
 	records := []figure{thousands("records")}
 	cpu := figure{"broker CPU, us each", func(m measurement) float64 { return m.LoadCPU / float64(m.Records) * 1e6 }}
 	bytes := figure{"MB/s", func(m measurement) float64 { return float64(m.Bytes) / m.Seconds / 1e6 }}
-	return h.measureLoads(1, nil, []headlineLoad{
+	return h.measureLoads(nil, []headlineLoad{
 		// This load is first, since its many requests warm a JVM soonest.
 		{workload: crowd("20 writers of single records of 200 B", "writers", "20"), rows: []figure{thousands("requests"), p99Figure}, tuning: flushEach},
 		{workload: crowd("offset commits over 50 connections", "commits", "50"), rows: []figure{thousands("commits"), cpu}},
@@ -66,18 +66,11 @@ func (h *headline) transactions() error {
 		workload: workload{name: "one producer, two partitions", load: []string{"transact", "-seconds", fmt.Sprint(6 * h.scale)}},
 		rows:     []figure{{"transactions/s", func(m measurement) float64 { return float64(m.Records) / m.Seconds }}},
 	}
-	if err := h.measureLoads(1, nil, []headlineLoad{plain}); err != nil {
+	if err := h.measureLoads(nil, []headlineLoad{plain}); err != nil {
 		return err
 	}
 	// By default, Kafka sleeps for 20 ms when a transaction begins before the last one is complete.
 	tuned := plain
 	tuned.tuning, tuned.isBrokerTuned = "add.partitions.to.txn.retry.backoff.ms=1", true
-	return h.measureLoads(1, []string{tuned.tuning}, []headlineLoad{tuned})
-}
-
-func (h *headline) threeBrokers() error {
-	const minInSync = "min.insync.replicas=2"
-	w := workload{name: "three brokers, 1 KiB in full batches", kraftgoSettings: minInSync, kafkaSettings: minInSync,
-		load: []string{"produce", "-replicas", "3", "-size", "1024", "-records", h.count(400_000)}}
-	return h.measureLoads(3, nil, []headlineLoad{{workload: w, rows: []figure{thousands("records")}}})
+	return h.measureLoads([]string{tuned.tuning}, []headlineLoad{tuned})
 }

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// measureLoads starts Kafka with some settings, and measures loads beside it.
-func (h *headline) measureLoads(brokers int, kafkaSettings []string, loads []headlineLoad) (err error) {
-	peer, err := startKafka(h.script, h.dir, brokers, -1, kafkaSettings...)
+// measureLoads starts one broker of Kafka with some settings, and measures loads beside it.
+func (h *headline) measureLoads(kafkaSettings []string, loads []headlineLoad) (err error) {
+	peer, err := startKafka(h.script, h.dir, 1, -1, kafkaSettings...)
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func (h *headline) measureLoads(brokers int, kafkaSettings []string, loads []hea
 		if err := h.warmKafka(l, peer); err != nil {
 			return fmt.Errorf("warm up with %s: %w", l.name, err)
 		}
-		if err := h.measureLoad(l, peer); err != nil {
+		if err := h.measureLoad(l, peer, func(s side) (*broker, error) { return h.startKraftgo(s, 1) }); err != nil {
 			return fmt.Errorf("%s: %w", l.name, err)
 		}
 	}
@@ -66,7 +66,7 @@ func (h *headline) warmKafka(l headlineLoad, peer *broker) error {
 }
 
 // measureLoad starts kraftgo, and lets all sides run a load in turn.
-func (h *headline) measureLoad(l headlineLoad, peer *broker) (err error) {
+func (h *headline) measureLoad(l headlineLoad, peer *broker, start func(side) (*broker, error)) (err error) {
 	brokers := map[side]*broker{}
 	if l.tuning != "" {
 		brokers[tunedKafka] = peer
@@ -76,7 +76,7 @@ func (h *headline) measureLoad(l headlineLoad, peer *broker) (err error) {
 	}
 	brokers[kafka] = peer
 	for _, s := range append(h.kraftgoSides(), unsynced) {
-		if brokers[s], err = h.startKraftgo(s, len(peer.pids)); err != nil {
+		if brokers[s], err = start(s); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, brokers[s].stop()) }()

@@ -42,7 +42,7 @@ type readCluster struct {
 }
 
 func startReadCluster(binary string) (_ *readCluster, err error) {
-	c := &readCluster{binary: binary, link: &distantLink{}}
+	c := &readCluster{binary: binary, link: &distantLink{countsFrames: true}}
 	if c.dir, err = os.MkdirTemp("", "reading-"); err != nil {
 		return nil, err
 	}

@@ -6,13 +6,14 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 )
 
-// distantLink relays the connections of clients to brokers. It delays the frames of Kafka's protocol, and counts
-// them. Its bandwidth is that of loopback.
+// distantLink relays connections to brokers, and delays their bytes. Its bandwidth is that of loopback.
 type distantLink struct {
+	countsFrames            bool         // the connections have Kafka's protocol
 	roundTrip               atomic.Int64 // in nanoseconds
 	requests, responseBytes atomic.Int64
 	listeners               []net.Listener
@@ -50,31 +51,43 @@ func (l *distantLink) serve(client net.Conn, broker string) {
 	l.pass(client, server, func(size int) { l.responseBytes.Add(int64(size)) })
 }
 
-// pass writes each frame after half a round trip. It closes to when from has ended.
+// pass writes each piece after half a round trip. It closes to when from has ended.
 func (l *distantLink) pass(to, from net.Conn, count func(size int)) {
 	defer to.Close()
-	type frame struct {
+	type piece struct {
 		bytes []byte
 		due   time.Time
 	}
-	underWay := make(chan frame, 1024)
+	underWay := make(chan piece, 1024)
 	go func() {
 		defer close(underWay)
+		buffer := make([]byte, 256<<10)
 		for {
-			var head [4]byte
-			if _, err := io.ReadFull(from, head[:]); err != nil {
-				return
-			}
-			bytes := append(head[:], make([]byte, binary.BigEndian.Uint32(head[:]))...)
-			if _, err := io.ReadFull(from, bytes[len(head):]); err != nil {
+			bytes, err := l.readPiece(from, buffer)
+			if err != nil {
 				return
 			}
 			count(len(bytes))
-			underWay <- frame{bytes, time.Now().Add(time.Duration(l.roundTrip.Load()) / 2)}
+			underWay <- piece{bytes, time.Now().Add(time.Duration(l.roundTrip.Load()) / 2)}
 		}
 	}()
-	for f := range underWay {
-		time.Sleep(time.Until(f.due))
-		_, _ = to.Write(f.bytes) // if it fails, the other direction ends, and closes from
+	for p := range underWay {
+		pause(time.Until(p.due))
+		_, _ = to.Write(p.bytes) // if it fails, the other direction ends, and closes from
 	}
+}
+
+// readPiece returns the next frame if the link counts frames, and otherwise the bytes that have arrived.
+func (l *distantLink) readPiece(from net.Conn, buffer []byte) ([]byte, error) {
+	if !l.countsFrames {
+		n, err := from.Read(buffer)
+		return slices.Clone(buffer[:n]), err
+	}
+	head := buffer[:4]
+	if _, err := io.ReadFull(from, head); err != nil {
+		return nil, err
+	}
+	frame := slices.Concat(head, make([]byte, binary.BigEndian.Uint32(head)))
+	_, err := io.ReadFull(from, frame[len(head):])
+	return frame, err
 }
