@@ -13,6 +13,7 @@ const (
 	GateQueueSkips
 	GateShareLosses
 	GateLaggingCopies
+	GateFetchStreams
 )
 
 // gates has the level of each gate, and what it turns on, as a phrase for an operator.
@@ -27,6 +28,7 @@ var gates = [...]struct {
 	GateQueueSkips:      {8, "the skip and the retry of one record of a share group"},
 	GateShareLosses:     {8, "a notice of dropped records of a share group that outlasts a change of the leader"},
 	GateLaggingCopies:   {8, "the repair of missing records from a replica that is not in sync"},
+	GateFetchStreams:    {8, "replication in one round trip between brokers"},
 }
 
 // Level returns the level at which the gate opens.

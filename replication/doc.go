@@ -24,6 +24,19 @@
 // what the replica has appended. In the code, these two ends are called the marks of a replica. The
 // one that the durability selects is called the counted mark.
 //
+// # Streams
+//
+// With one fetch in flight, a record that just misses a response waits for the next fetch, and takes up
+// to two round trips. So the leader answers the fetches of in-sync replicas before they arrive. The
+// follower still sends one fetch after each response, and only fetches and reports move its marks.
+//
+//	leader     R1 -->   R2 -->   R3 -->       <-- F2   R4 -->   <-- F3
+//	           sent offset rises (Cursor)         confirmed offset rises (FollowerFetched)
+//
+// A [Window] bounds the responses and bytes in flight, and makes records linger for a small part of a
+// round trip. The responses for one partition form a [Run]. After an error, a truncation, another leader
+// epoch or any other change of its log, the follower begins a new run, and drops what is left of the old.
+//
 // Code behind a condition such as mutant.PlainEpochLookup.On() makes a known mistake, to prove that
 // the tests find it (see package wire/mutant). In a normal build, such a condition is always false.
 //

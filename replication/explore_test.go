@@ -75,6 +75,9 @@ func exploreRuns() []exploreRun {
 		{"page-cache", false, bounds{durability: Replicated, minInSync: 2, records: 1, leaderEpoch: 1, partitionEpoch: 3, losses: 1, delays: 1}},
 		{"copies", false, bounds{durability: Replicated, minInSync: 1, outsideISR: third, records: 1, leaderEpoch: 0, partitionEpoch: 3, fences: 1, delays: 1, copies: 1}},
 		{"late", false, bounds{durability: Replicated, minInSync: 1, outsideISR: third, records: 2, leaderEpoch: 1, partitionEpoch: 1, fences: 1, onlyLeaders: true, delays: 1}},
+		{"stream", false, bounds{durability: Replicated, minInSync: 1, outsideISR: third, records: 2, runs: 2, streamer: 1, neverSyncs: true}},
+		{"stream-cut", false, bounds{durability: Replicated, minInSync: 1, outsideISR: third, records: 2, leaderEpoch: 1, partitionEpoch: 1, fences: 1, onlyLeaders: true, runs: 2, neverSyncs: true}},
+		{"stream-power", true, bounds{durability: Fsync, minInSync: 1, outsideISR: third, records: 1, leaderEpoch: 1, partitionEpoch: 2, losses: 1, runs: 2, streamer: 1}},
 		{"later", true, bounds{durability: Replicated, minInSync: 1, outsideISR: third, records: 2, leaderEpoch: 1, partitionEpoch: 3, fences: 1, delays: 1}},
 		{"leaders", true, bounds{durability: Replicated, minInSync: 1, records: 2, leaderEpoch: 2, partitionEpoch: 2, fences: 2, onlyLeaders: true}},
 		{"fences", true, bounds{durability: Replicated, minInSync: 1, records: 2, leaderEpoch: 2, partitionEpoch: 2, fences: 2}},
@@ -180,6 +183,7 @@ func (e *explorer) expand(w *world, emit func(step, *world)) {
 	for i := range w.brokers {
 		b := &w.brokers[i]
 		e.expandMessages(w, i, try)
+		e.expandStream(w, i, try)
 		if !w.metadata.fenced[i] && w.fences < e.fences && (!e.onlyLeaders || w.metadata.leader == int8(i)) {
 			always("fenced", i, func(n *world) { n.fences++; n.metadata = c.fence(n.metadata, i) })
 		}
@@ -193,7 +197,7 @@ func (e *explorer) expand(w *world, emit func(step, *world)) {
 		if b.metadataEpoch < w.metadata.partitionEpoch {
 			always("learns", i, func(n *world) { n.learn(c, i) })
 		}
-		if b.log.durable < b.log.end() {
+		if b.log.durable < b.log.end() && !e.neverSyncs {
 			always("syncs", i, func(n *world) { n.sync(i) })
 		}
 		if w.kills < e.kills {
@@ -291,7 +295,7 @@ func (e *explorer) hash(w *world) stateHash {
 		x.broker(&w.brokers[i])
 	}
 	x.records(w.committed)
-	x.put(int64(w.committedEpoch), int64(w.records), int64(w.kills), int64(w.losses), int64(w.fences), int64(w.lags), int64(w.delays), int64(w.copies))
+	x.put(int64(w.committedEpoch), int64(w.records), int64(w.kills), int64(w.losses), int64(w.fences), int64(w.lags), int64(w.delays), int64(w.copies), int64(w.runs))
 	for _, writer := range w.writers {
 		x.put(int64(writer))
 	}
@@ -345,6 +349,7 @@ func (x *encoder) broker(b *toyBroker) {
 		x.flag(f.beganEmpty)
 	}
 	x.messages(b)
+	x.stream(&b.stream)
 }
 
 func (x *encoder) leader(l *Leader) {
@@ -367,17 +372,25 @@ func (x *encoder) proposal(p *Proposal) {
 	}
 }
 
+func (x *encoder) fetch(q *toyFetch) {
+	x.put(int64(q.to), int64(q.brokerEpoch), int64(q.epoch), int64(q.at.Offset), int64(q.at.LastEpoch))
+}
+
+func (x *encoder) response(a *toyResponse) {
+	x.put(int64(a.epoch), int64(a.fetchedFrom.Offset), int64(a.fetchedFrom.LastEpoch), int64(a.response.Code), int64(a.response.HighWatermark))
+	x.flag(a.response.Diverges)
+	x.put(int64(a.response.DivergingEpoch), int64(a.response.DivergingEnd))
+	x.records(a.records)
+}
+
 func (x *encoder) messages(b *toyBroker) {
 	x.flag(b.fetch != nil)
 	if q := b.fetch; q != nil {
-		x.put(int64(q.to), int64(q.brokerEpoch), int64(q.epoch), int64(q.at.Offset), int64(q.at.LastEpoch))
+		x.fetch(q)
 	}
 	x.flag(b.response != nil)
 	if a := b.response; a != nil {
-		x.put(int64(a.epoch), int64(a.fetchedFrom.Offset), int64(a.fetchedFrom.LastEpoch), int64(a.response.Code), int64(a.response.HighWatermark))
-		x.flag(a.response.Diverges)
-		x.put(int64(a.response.DivergingEpoch), int64(a.response.DivergingEnd))
-		x.records(a.records)
+		x.response(a)
 	}
 	x.flag(b.report != nil)
 	if r := b.report; r != nil {

@@ -33,6 +33,9 @@ type bounds struct {
 	lags           int                 // how often a leader waits for longer than LagMax
 	delays         int                 // messages that are late or lost
 	copies         int                 // late messages that arrive twice
+	runs           int                 // runs that a follower begins in streams
+	streamer       int                 // the index of that follower
+	neverSyncs     bool                // for fewer states, where no sync counts and no power is lost
 }
 
 // world is a state of the explored cluster: the metadata, the brokers, the late messages between
@@ -46,7 +49,7 @@ type world struct {
 	writers        [8]int8          // by leader epoch: the id of the broker that appended in it, or 0
 
 	// These are the numbers of events so far. The fields of bounds with the same names limit them.
-	records, kills, losses, fences, lags, delays, copies int
+	records, kills, losses, fences, lags, delays, copies, runs int
 
 	fault string // the first rule that was broken
 }
@@ -67,6 +70,8 @@ type toyBroker struct {
 	leader    *Leader   // nil: the broker does not lead
 	follower  *Follower // nil: the broker does not follow
 	leaderID  int8      // index of the broker that this one follows
+
+	stream toyStream
 
 	fetch    *toyFetch
 	response *toyResponse
@@ -255,9 +260,21 @@ func (w *world) nextFetch(i int) *toyFetch {
 // response is nil if the follower does not wait for it any more. The result ok is false if the
 // fetch has no effect.
 func (w *world) serve(i int, q *toyFetch) (_ *toyResponse, ok bool) {
+	a := w.read(q)
+	if a == nil || a.agrees() && !w.countFetch(i, q, q.at.Offset) {
+		return nil, false // a real broker responds with an error, and the follower fetches again
+	}
+	if f := &w.brokers[i]; !f.running || f.brokerEpoch != q.brokerEpoch || f.follower == nil || f.follower.Epoch() != q.epoch {
+		return nil, true
+	}
+	return a, true
+}
+
+// read returns the response to a fetch, or nil if its broker does not lead in that epoch.
+func (w *world) read(q *toyFetch) *toyResponse {
 	b := &w.brokers[q.to]
 	if !b.running || b.leader == nil || b.leader.CheckEpoch(q.epoch) != wire.ErrNone {
-		return nil, false // a real broker responds with an error, and the follower fetches again
+		return nil
 	}
 	a := &toyResponse{epoch: q.epoch, fetchedFrom: q.at, response: Response{HighWatermark: b.watermark}}
 	c := logcopy.Compare(q.at, b.log.endOf)
@@ -269,15 +286,19 @@ func (w *world) serve(i int, q *toyFetch) (_ *toyResponse, ok bool) {
 	default:
 		a.records = b.log.records[q.at.Offset:]
 		a.response.RecordBytes, a.response.FirstBatchStart = len(a.records), q.at.Offset
-		if _, code := b.leader.FollowerFetched(0, brokerID(i), q.brokerEpoch, q.at.Offset); code != wire.ErrNone {
-			return nil, false
-		}
-		w.updateOwnMarks(int(q.to))
 	}
-	if f := &w.brokers[i]; !f.running || f.brokerEpoch != q.brokerEpoch || f.follower == nil || f.follower.Epoch() != q.epoch {
-		return nil, true
+	return a
+}
+
+func (a *toyResponse) agrees() bool { return a.response.Code == wire.ErrNone && !a.response.Diverges }
+
+// countFetch makes the leader count that a follower's log ends at an offset, unless it refuses the fetch.
+func (w *world) countFetch(i int, q *toyFetch, offset wire.Offset) (ok bool) {
+	if _, code := w.brokers[q.to].leader.FollowerFetched(0, brokerID(i), q.brokerEpoch, offset); code != wire.ErrNone {
+		return false
 	}
-	return a, true
+	w.updateOwnMarks(int(q.to))
+	return true
 }
 
 // fetch serves a follower's fetch at once, and handles the response at once.
@@ -299,7 +320,7 @@ func (w *world) fetchLate(i int, q *toyFetch) bool {
 }
 
 // handleResponse makes a follower handle a response, and carries out the action.
-func (w *world) handleResponse(i int, a *toyResponse) {
+func (w *world) handleResponse(i int, a *toyResponse) ActionKind {
 	b := &w.brokers[i]
 	action := b.follower.HandleResponse(a.epoch, a.fetchedFrom, a.response, followerLog(0, b.log.position(), b.log.endOf))
 	switch action.Kind {
@@ -319,6 +340,7 @@ func (w *world) handleResponse(i int, a *toyResponse) {
 	case Fail:
 		w.fail("a response does not fit the log of the follower")
 	}
+	return action.Kind
 }
 
 // The next five methods make a late message arrive.
@@ -439,6 +461,7 @@ func (w *world) handleResult(c *toyController, i int) {
 func (w *world) crash(i int, kept wire.Offset, lostPower bool) {
 	b := &w.brokers[i]
 	b.running, b.leader, b.follower, b.response, b.result, b.metadataEpoch = false, nil, nil, nil, nil, -1
+	w.breakStreams(i)
 	b.log.recover(kept)
 	b.watermark = min(b.watermark, b.log.end())
 	b.lostPower = lostPower

@@ -6,6 +6,7 @@
 //
 // As in Kafka, a request is handled only when all earlier ones of its connection are answered. The
 // exception is a run of requests that [Options.MayOverlap] allows, such as one of Produce requests.
+// A handler that calls [Request.Detach] writes responses when it likes, as a leader does to its followers.
 //
 // Goroutines of four kinds may write responses, one at a time. The reader writes what was answered
 // while it was in Handle. A goroutine that calls Reply later (for example the one that moved a high
@@ -23,7 +24,7 @@
 // Handle is called by the connection's reader, which reads no further request until Handle returns.
 // The reader also does not notice meanwhile that the client hangs up. So Handle should return before
 // a long wait, and must do so for a request that others are to overlap. Every request is completed exactly once, from any goroutine: by a
-// method whose name begins with Reply, or by NoReply, HandBack or Abort.
+// method whose name begins with Reply, or by NoReply, HandBack, Detach or Abort.
 //
 // # What if
 //

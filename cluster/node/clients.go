@@ -160,6 +160,7 @@ func (c *clients) listenForClients(bound *sockets.Sockets, security *protection.
 	bound.Clients = nil // the listeners close them
 	c.listeners = append(c.listeners, listen.Serve(followers, c.handlers, listen.Options{
 		Name: "followers", Log: log, Limiter: listen.NewLimiter(listen.Limits{PerIP: maxFollowerConnections}), Limits: &c.requests, Observer: metrics.RequestObserver(),
+		MayOverlap: api.MayOverlapFromFollower,
 	}))
 }
 

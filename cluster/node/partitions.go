@@ -18,6 +18,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/remote/backup"
 	"github.com/kraftgo/kraftgo/cluster/remote/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/report/problems"
+	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
@@ -186,6 +187,7 @@ func (n *Node) partitionOptions() replica.Options {
 	agent, client, fetch := n.agent.Load(), n.connections.client, fetchOptions(&n.settings.atStart.Replication)
 	fetch.BrokerEpoch = agent.Epoch
 	fetch.ViaBucket = n.partitions.bucket.Wrap
+	fetch.MayStream = func() bool { return n.metadata.Image().IsOpen(metadata.GateFetchStreams) }
 	fetch.FirstSessionEpoch = n.testHooks.FirstSessionEpoch
 	return replica.Options{
 		Env: n.partitionEnv(), Links: calls.FollowerLinks{Client: client, Broker: n.dir.Broker}, Log: n.log, Observer: leadershipObserver{&n.coordinators},

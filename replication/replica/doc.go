@@ -24,7 +24,8 @@
 // replicas that a reassignment adds, and those of topics that replicate through a bucket.
 // A fetcher sends its next fetch before the records of the last
 // response are synced. The reporter sends the synced offsets on another connection, since a fetch
-// may be waiting at the leader.
+// may be waiting at the leader. The fetchers of in-sync replicas ask for a stream (package replication),
+// unless they wait for a bucket. The response to a fetch may then be there before the fetch is sent.
 //
 // # Parking
 //

@@ -102,6 +102,13 @@ func (w *FetchWait) Cancel() {
 	w.endWait(false)
 }
 
+// Abandon ends the wait without a call of ready, unless it has ended already.
+func (w *FetchWait) Abandon() {
+	if w.markEnded() {
+		w.unwatch()
+	}
+}
+
 // Cancelled reports whether Cancel was called.
 func (w *FetchWait) Cancelled() bool {
 	w.mu.Lock()

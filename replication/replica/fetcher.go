@@ -26,6 +26,7 @@ type fetcher struct {
 	// Copying them must not delay producers.
 	copiesAddedReplicas bool
 	viaBucket           bool          // see [FetchOptions.ViaBucket]
+	isAwaited           bool          // producers wait for its replicas, and for no bucket
 	wake                chan struct{} // has a token if the fetcher must check again which partitions are due
 
 	mu struct { // a leaf lock
@@ -41,7 +42,8 @@ type fetcher struct {
 	}
 
 	// Only the fetcher's own goroutine uses the fields below.
-	states map[wire.TopicIDPartition]*fetchState
+	streams bool // the leader may answer the fetches of the present connection before they arrive
+	states  map[wire.TopicIDPartition]*fetchState
 	// awake has the states that the next request visits. The others are parked: they have caught up, and
 	// the leader's session has what a request would say of them.
 	awake          []*fetchState
@@ -97,8 +99,9 @@ type fetchState struct {
 	partition *Partition
 	isAwake   bool
 	request   FollowerFetch // the last request
-	maxBytes  int32         // the maximum bytes in the last request
-	inSession bool          // the leader's fetch session has the values of the last request
+	run       replication.Run
+	maxBytes  int32 // the maximum bytes in the last request
+	inSession bool  // the leader's fetch session has the values of the last request
 	// mustLeaveSession says that the session has this partition from before it was opened again, as
 	// after a move to another log directory, or that its last response was ignored. The leader would
 	// not respond for it until something changes. So one request removes it from the session, and
@@ -238,7 +241,7 @@ func (f *fetcher) hasPartitions() bool {
 }
 
 // fetchUntilError fetches over one connection until the connection fails. It returns nil if there
-// is no partition left.
+// is no partition left, or if a stream must take the place of the connection.
 func (f *fetcher) fetchUntilError() error {
 	ctx, cancel := context.WithTimeout(f.owner.ctx, f.owner.limits().Timeout)
 	link, err := f.owner.links.Dial(ctx, f.leader)
@@ -257,8 +260,9 @@ func (f *fetcher) fetchUntilError() error {
 	f.mu.Lock()
 	f.mu.session, f.mu.epoch = 0, 0
 	f.mu.Unlock()
+	f.streams = f.wantsStream()
 	for {
-		if !f.hasPartitions() || f.owner.ctx.Err() != nil {
+		if !f.hasPartitions() || f.owner.ctx.Err() != nil || f.streams != f.wantsStream() {
 			return nil
 		}
 		request, untilDue := f.nextRequest(time.Now())
@@ -274,6 +278,10 @@ func (f *fetcher) fetchUntilError() error {
 		f.pauseForProducers(began)
 	}
 }
+
+// wantsStream reports whether the leader should send new records without waiting for a fetch. Replicas
+// that have much to copy would gain little, and are throttled and paced fetch by fetch.
+func (f *fetcher) wantsStream() bool { return f.isAwaited && f.owner.opts.MayStream() }
 
 // nextRequest returns the next request. If no partition is due, it returns nil, and the time until
 // one is due.
@@ -296,7 +304,7 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 	defer f.dropParked()
 	m := &message.FetchRequest{
 		ReplicaID: wire.NoBroker, MaxWaitMs: int32(maxWait.Milliseconds()), MinBytes: 1, MaxBytes: o.MaxBytes, SessionID: session, SessionEpoch: epoch,
-		DescribeLogs: true,
+		DescribeLogs: true, Streams: f.streams,
 	}
 	if epoch == 0 {
 		m.MaxWaitMs = 0 // so that the session exists soon: only then can the leader be nudged
@@ -318,6 +326,7 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 		key := s.partition.ID
 		if s.mustLeaveSession {
 			s.mustLeaveSession, s.inSession, f.toForget, m.MaxWaitMs = false, false, append(f.toForget, key), 0
+			s.run.End()
 			due++
 			continue
 		}
@@ -348,7 +357,8 @@ func (f *fetcher) nextRequest(now time.Time) (_ *message.FetchRequest, untilDue 
 		due++
 		// Throttles, full disks and damage change without a call of noteChange.
 		s.isAwake = !s.caughtUp || maxBytes != partitionMaxBytes || s.partition.log.Suspect() != ""
-		if s.inSession && s.request == q && s.maxBytes == maxBytes {
+		beginsRun := f.streams && s.run.Fetch(q.Epoch, q.Position, replication.RunID(epoch))
+		if !beginsRun && s.inSession && s.request == q && s.maxBytes == maxBytes {
 			continue
 		}
 		s.request, s.maxBytes, s.inSession = q, maxBytes, true
@@ -380,12 +390,13 @@ func addToRequest(m *message.FetchRequest, topics map[wire.TopicID]int, key wire
 	m.Topics[i].Partitions = append(m.Topics[i].Partitions, message.FetchRequestPartition{
 		Partition: key.Partition, CurrentLeaderEpoch: s.request.Epoch, FetchOffset: s.request.Offset, LastFetchedEpoch: s.request.LastEpoch,
 		LogStartOffset: s.request.Start, PartitionMaxBytes: s.maxBytes, HighWatermark: s.partition.HighWatermark(),
-		CleanedTo: s.request.CleanedTo, RemovedBelow: s.request.RemovedBelow,
+		CleanedTo: s.request.CleanedTo, RemovedBelow: s.request.RemovedBelow, Run: int32(s.run.ID()),
 	})
 }
 
 // removeFromSession makes the next request remove a partition from the session.
 func (f *fetcher) removeFromSession(key wire.TopicIDPartition, s *fetchState) {
+	s.run.End()
 	if s.inSession {
 		f.toForget = append(f.toForget, key)
 		s.inSession = false
@@ -445,6 +456,7 @@ func (f *fetcher) roundTrip(link Link, watch *watchdog, m *message.FetchRequest)
 	if response.SessionID == 0 { // the leader keeps no session: the next fetch names all partitions
 		for _, s := range f.states {
 			s.inSession = false
+			s.run.End()
 		}
 	}
 	return nil
@@ -453,6 +465,9 @@ func (f *fetcher) roundTrip(link Link, watch *watchdog, m *message.FetchRequest)
 // handlePartition handles the response for one partition.
 func (f *fetcher) handlePartition(now time.Time, key wire.TopicIDPartition, a *message.FetchResponsePartition) error {
 	s := f.states[key]
+	if f.streams && (s == nil || !s.run.Has(replication.RunID(a.Run))) {
+		return nil
+	}
 	if s == nil {
 		return fmt.Errorf("broker %d: %w", f.leader, errNotInSession)
 	}
@@ -472,6 +487,11 @@ func (f *fetcher) handlePartition(now time.Time, key wire.TopicIDPartition, a *m
 		s.throttle.Spend(len(a.Records))
 	}
 	kind, err := s.partition.HandleResponse(s.request, response, a.Records)
+	var sentEnd *logcopy.Position
+	if len(a.Records) > 0 && response.Source != nil {
+		sentEnd = new(response.Source.End())
+	}
+	s.run.Handled(kind, sentEnd)
 	s.caughtUp = kind == replication.Append && err == nil && a.HighWatermark <= s.partition.log.End()
 	f.countForPacing(s, a)
 	switch {

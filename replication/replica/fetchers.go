@@ -62,11 +62,16 @@ type FetchOptions struct {
 	FirstSessionEpoch int32
 	// ViaBucket wraps the links for in-sync replicas with [Settings.ViaBucket] [they are like all others].
 	ViaBucket func(leader wire.BrokerID, direct Link) Link
+	// MayStream reports whether all leaders can answer fetches before they arrive [they cannot].
+	MayStream func() bool
 }
 
 func (o FetchOptions) withDefaults() FetchOptions {
 	if o.BrokerEpoch == nil {
 		o.BrokerEpoch = func() wire.BrokerEpoch { return -1 }
+	}
+	if o.MayStream == nil {
+		o.MayStream = func() bool { return false }
 	}
 	o.Fetchers = max(o.Fetchers, 1)
 	for _, d := range []struct {
@@ -168,6 +173,7 @@ func (s *fetcherSet) assignLocked(p *Partition, leader wire.BrokerID) {
 	f := s.fetchers[key]
 	if f == nil {
 		f = &fetcher{owner: s, leader: leader, copiesAddedReplicas: key.shard == addedShard, viaBucket: key.viaBucket, wake: make(chan struct{}, 1)}
+		f.isAwaited = key.shard >= 0 && !key.viaBucket
 		f.mu.partitions = map[wire.TopicIDPartition]*Partition{}
 		s.fetchers[key] = f
 		s.running.Go(f.run)

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kraftgo/kraftgo/replication"
+	"github.com/kraftgo/kraftgo/storage/logcopy"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -21,6 +23,11 @@ type FetchTarget struct {
 	LogStart    wire.Offset      // start of a follower's log
 	// CleanedTo and RemovedBelow say how far a follower's log is compacted (see package logcopy).
 	CleanedTo, RemovedBelow wire.Offset
+	Run                     replication.RunID // only in a stream
+}
+
+func (t *FetchTarget) position() logcopy.Position {
+	return logcopy.Position{Offset: t.Offset, LastEpoch: t.LastEpoch}
 }
 
 type targetKey struct {
@@ -35,6 +42,8 @@ func (t *FetchTarget) key() targetKey { return targetKey{t.Topic, t.TopicID, t.P
 // marks as the client last received them.
 type SessionTarget struct {
 	FetchTarget
+	// Cursor moves only in a stream. In other sessions, it stays where the client has fetched from.
+	Cursor            replication.Cursor
 	SentHighWatermark wire.Offset
 	SentLogStart      wire.Offset
 	Failed            bool // the last response had an error for this partition, so the next one must include it
@@ -47,17 +56,27 @@ type SessionTarget struct {
 	parked    parkedTarget
 }
 
+// Unsent returns the target that a read must use. It begins behind the records that are in flight.
+func (t *SessionTarget) Unsent() FetchTarget {
+	unsent, next := t.FetchTarget, t.Cursor.Next()
+	unsent.Offset, unsent.LastEpoch = next.Offset, next.LastEpoch
+	return unsent
+}
+
 // Session is an incremental fetch session (KIP-227). Requests and responses contain only the
 // partitions that have changed, and a fetch reads only those that are not parked (see [Session.Park]).
 //
 // One fetch at a time uses a session, from [Sessions.Open] until [Session.Release], and needs no
 // lock meanwhile.
 type Session struct {
-	ID      int32 // 0: the session is not kept after this fetch
-	byID    bool  // requests name topics by id
-	created time.Time
-	owner   SessionOwner
-	busy    atomic.Bool // a fetch is using the session
+	ID   int32 // 0: the session is not kept after this fetch
+	byID bool  // requests name topics by id
+	// isStream says that responses may precede their fetches. The session is then kept even without
+	// partitions, since the fetches that are under way name it.
+	isStream bool
+	created  time.Time
+	owner    SessionOwner
+	busy     atomic.Bool // a fetch is using the session
 
 	// CrossesRacks and CollectsUntil are for a follower's session. Until that time, the leader collects
 	// records for a response through the bucket.
@@ -142,10 +161,15 @@ func (s *Session) put(t FetchTarget) {
 		// In another leader epoch a follower must get a response before it knows that its log
 		// agrees with the leader's.
 		old.sent = old.sent && old.LeaderEpoch == t.LeaderEpoch
+		if !s.isStream {
+			old.Cursor = replication.NewCursor(0, t.position())
+		} else if hasBegun := old.Cursor.Fetched(t.Run, t.position()); hasBegun {
+			old.sent = false // the follower drops the responses of the last run, with their marks
+		}
 		old.FetchTarget = t
 		return
 	}
-	st := &SessionTarget{FetchTarget: t, SentHighWatermark: -1, SentLogStart: -1, session: s}
+	st := &SessionTarget{FetchTarget: t, Cursor: replication.NewCursor(t.Run, t.position()), SentHighWatermark: -1, SentLogStart: -1, session: s}
 	s.putLast(st)
 	s.awake = append(s.awake, st)
 	s.targets[k] = st
@@ -206,6 +230,7 @@ func (c *Sessions) Len() int {
 type SessionFetch struct {
 	SessionID, Epoch int32
 	ByID             bool // the request names topics by id
+	IsStream         bool // of a new session
 	// Wait is how long the response may take. The session counts as used for that time. Wait must
 	// be 0 for consumers: they could request long waits to keep other clients out of the cache.
 	Wait      time.Duration
@@ -285,7 +310,7 @@ func (c *Sessions) recountTargets(s *Session) {
 		s.ID = 0
 		return
 	}
-	if len(s.targets) == 0 || !c.makeRoomLocked(0, len(s.targets)-s.countedTargets) {
+	if len(s.targets) == 0 && !s.isStream || !c.makeRoomLocked(0, len(s.targets)-s.countedTargets) {
 		c.forgetLocked(s.ID)
 		s.ID = 0
 		return
@@ -294,7 +319,7 @@ func (c *Sessions) recountTargets(s *Session) {
 }
 
 func newSession(f SessionFetch) *Session {
-	s := &Session{byID: f.ByID, owner: f.Owner, targets: make(map[targetKey]*SessionTarget, len(f.Targets))}
+	s := &Session{byID: f.ByID, isStream: f.IsStream, owner: f.Owner, targets: make(map[targetKey]*SessionTarget, len(f.Targets))}
 	for _, t := range f.Targets {
 		s.put(t)
 	}

@@ -42,6 +42,11 @@ func (d *Description) EpochAt(o wire.Offset) wire.LeaderEpoch {
 	return d.Epochs[i-1].Epoch
 }
 
+// End returns the position of a receiver that has appended the part, which must not be empty.
+func (d *Description) End() Position {
+	return Position{Offset: d.Next, LastEpoch: d.EpochAt(d.Next - 1)}
+}
+
 // CheckBatch returns an error if the part cannot have a batch with the offsets [base, next) and
 // this leader epoch. The checksum of a batch covers neither its base offset nor its epoch.
 func (d *Description) CheckBatch(base, next wire.Offset, epoch wire.LeaderEpoch) error {

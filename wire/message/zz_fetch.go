@@ -27,6 +27,9 @@ import "github.com/kraftgo/kraftgo/wire"
 // OFFSET_OUT_OF_RANGE, that field has the seed of a log with a tier, which needs level 4.
 // From level 6 on, a follower that sets ViaBucket may get a response that has only BucketObject,
 // which refers to the real one (package cluster/remote/bucketlink).
+// From level 8 on, a follower that sets Streams in all fetches of a connection may get responses before
+// their fetches have arrived. Run says what they continue (package replication). It stands where the
+// structs have padding, since their size limits the partitions that a message may have (wire.Reader).
 type FetchRequest struct {
 	ClusterID       *string                  // v12+, tag 0
 	ReplicaID       wire.BrokerID            // v0-14, default -1
@@ -42,6 +45,7 @@ type FetchRequest struct {
 	RackID          string                       // v11+
 	DescribeLogs    bool                         // v18, tag 10000
 	ViaBucket       bool                         // v18, tag 10001
+	Streams         bool                         // v18, tag 10002
 }
 
 // FetchRequestReplicaState is a part of [FetchRequest] in versions 15+.
@@ -63,6 +67,7 @@ type FetchRequestPartition struct {
 	CurrentLeaderEpoch wire.LeaderEpoch // v9+, default -1
 	FetchOffset        wire.Offset
 	LastFetchedEpoch   wire.LeaderEpoch // v12+, default -1
+	Run                int32            // v18, tag 10002
 	LogStartOffset     wire.Offset      // v5+, default -1
 	PartitionMaxBytes  int32
 	ReplicaDirectoryID wire.UUID   // v17+, tag 0
@@ -179,6 +184,8 @@ func (m *FetchRequest) decodeTags(r *wire.Reader, version int16) {
 			m.DescribeLogs = r.Bool()
 		case t.Tag == 10001 && version == 18:
 			m.ViaBucket = r.Bool()
+		case t.Tag == 10002 && version == 18:
+			m.Streams = r.Bool()
 		default:
 			r.SkipTag()
 		}
@@ -237,6 +244,11 @@ func (m *FetchRequest) Size(version int16) int {
 			size += 1
 			n += wire.SizeTag(10001, size)
 		}
+		if version == 18 && (m.Streams) {
+			size := 0
+			size += 1
+			n += wire.SizeTag(10002, size)
+		}
 	}
 	return n
 }
@@ -292,6 +304,9 @@ func (m *FetchRequest) appendTags(b []byte, version int16) []byte {
 	if version == 18 && (m.ViaBucket) {
 		tags++
 	}
+	if version == 18 && (m.Streams) {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.ClusterID != nil {
 		size := 0
@@ -316,6 +331,12 @@ func (m *FetchRequest) appendTags(b []byte, version int16) []byte {
 		size += 1
 		b = wire.AppendTag(b, 10001, size)
 		b = wire.AppendBool(b, m.ViaBucket)
+	}
+	if version == 18 && (m.Streams) {
+		size := 0
+		size += 1
+		b = wire.AppendTag(b, 10002, size)
+		b = wire.AppendBool(b, m.Streams)
 	}
 	return b
 }
@@ -468,6 +489,8 @@ func (m *FetchRequestPartition) decodeTags(r *wire.Reader, version int16) {
 			m.CleanedTo = wire.Offset(r.Int64())
 		case t.Tag == 10001 && version == 18:
 			m.RemovedBelow = wire.Offset(r.Int64())
+		case t.Tag == 10002 && version == 18:
+			m.Run = r.Int32()
 		default:
 			r.SkipTag()
 		}
@@ -508,6 +531,11 @@ func (m *FetchRequestPartition) size(version int16) int {
 			size += 8
 			n += wire.SizeTag(10001, size)
 		}
+		if version == 18 && (m.Run != 0) {
+			size := 0
+			size += 4
+			n += wire.SizeTag(10002, size)
+		}
 	}
 	return n
 }
@@ -546,6 +574,9 @@ func (m *FetchRequestPartition) appendTags(b []byte, version int16) []byte {
 	if version == 18 && (m.RemovedBelow != 0) {
 		tags++
 	}
+	if version == 18 && (m.Run != 0) {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if version >= 17 && (!m.ReplicaDirectoryID.IsZero()) {
 		size := 0
@@ -570,6 +601,12 @@ func (m *FetchRequestPartition) appendTags(b []byte, version int16) []byte {
 		size += 8
 		b = wire.AppendTag(b, 10001, size)
 		b = wire.AppendInt64(b, int64(m.RemovedBelow))
+	}
+	if version == 18 && (m.Run != 0) {
+		size := 0
+		size += 4
+		b = wire.AppendTag(b, 10002, size)
+		b = wire.AppendInt32(b, m.Run)
 	}
 	return b
 }
@@ -653,6 +690,7 @@ type FetchResponsePartition struct {
 	SnapshotID           FetchResponseSnapshotID           // v12+, tag 2
 	AbortedTransactions  []FetchResponseAbortedTransaction // v4+, nil is null
 	PreferredReadReplica wire.BrokerID                     // v11+, default -1
+	Run                  int32                             // v18, tag 10001
 	Records              []byte                            // nil is null, aliases the decoded buffer
 	LogDescription       []byte                            // v18, tag 10000, aliases the decoded buffer
 }
@@ -1001,6 +1039,8 @@ func (m *FetchResponsePartition) decodeTags(r *wire.Reader, version int16) {
 			m.SnapshotID.decode(r, version)
 		case t.Tag == 10000 && version == 18:
 			m.LogDescription = r.Bytes(true)
+		case t.Tag == 10001 && version == 18:
+			m.Run = r.Int32()
 		default:
 			r.SkipTag()
 		}
@@ -1048,6 +1088,11 @@ func (m *FetchResponsePartition) size(version int16) int {
 			size += wire.SizeBytes(m.LogDescription, true)
 			n += wire.SizeTag(10000, size)
 		}
+		if version == 18 && (m.Run != 0) {
+			size := 0
+			size += 4
+			n += wire.SizeTag(10001, size)
+		}
 	}
 	return n
 }
@@ -1093,6 +1138,9 @@ func (m *FetchResponsePartition) appendTags(b []byte, version int16) []byte {
 	if version == 18 && (len(m.LogDescription) > 0) {
 		tags++
 	}
+	if version == 18 && (m.Run != 0) {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if !m.DivergingEpoch.isDefault() {
 		size := 0
@@ -1117,6 +1165,12 @@ func (m *FetchResponsePartition) appendTags(b []byte, version int16) []byte {
 		size += wire.SizeBytes(m.LogDescription, true)
 		b = wire.AppendTag(b, 10000, size)
 		b = wire.AppendBytes(b, m.LogDescription, true)
+	}
+	if version == 18 && (m.Run != 0) {
+		size := 0
+		size += 4
+		b = wire.AppendTag(b, 10001, size)
+		b = wire.AppendInt32(b, m.Run)
 	}
 	return b
 }

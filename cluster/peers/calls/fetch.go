@@ -30,6 +30,9 @@ type link struct {
 	lastCorrelationID int32           // the id of the last request
 	request           []byte          // the last request; its memory is used again
 	response          *listen.Buffer  // the last response; nil after Release
+	// early has the bytes that were read behind the last response. In a stream, the next responses may
+	// have arrived with it.
+	early []byte
 }
 
 func newLink(c *rpc.Conn) *link {
@@ -92,10 +95,14 @@ func (l *link) read() ([]byte, error) {
 	}
 	size := int(binary.BigEndian.Uint32(first)) + 4
 	switch {
-	case size < headBytes || size > maxResponseBytes || size < n:
+	case size < headBytes || size > maxResponseBytes:
 		return nil, fmt.Errorf("a leader's response has an invalid length: %d bytes", size)
 	case int32(binary.BigEndian.Uint32(first[4:])) != l.lastCorrelationID || first[8] != 0:
 		return nil, fmt.Errorf("a leader's response does not belong to the last request, or has an invalid header")
+	}
+	if size < n {
+		l.early = append(l.early, first[size:n]...)
+		n = size
 	}
 	if size > len(first) {
 		whole := listen.GetBuffer(size)
@@ -116,6 +123,11 @@ func (l *link) readFirst() (int, error) {
 	get := func() []byte {
 		l.response = listen.GetBuffer(firstReadBytes)
 		return l.response.B[:firstReadBytes]
+	}
+	if len(l.early) > 0 {
+		n := copy(get(), l.early)
+		l.early = l.early[:0]
+		return n, nil
 	}
 	if l.raw == nil {
 		return l.conn.Read(get())

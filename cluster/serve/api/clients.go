@@ -22,7 +22,7 @@ func (b *Broker) trackRequest(r *listen.Request, m message.Request) {
 	if r.Header.Key == message.KeyAPIVersions || b.Clients == nil || r.IsRelayed() {
 		return
 	}
-	if r.State == nil {
+	if _, isTracked := r.State.(*clients.Connection); !isTracked {
 		if _, isBroker := r.Transport().(interface{ PeerBroker() wire.BrokerID }); isBroker {
 			return
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/auth"
 	"github.com/kraftgo/kraftgo/cluster/listen"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/replication"
 	"github.com/kraftgo/kraftgo/replication/replica"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/logcopy"
@@ -38,6 +39,10 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 		if m.SessionEpoch == 0 {
 			b.Followers.dropIdleSessions()
 		}
+		if m.Streams {
+			f.stream = enterStream(r)
+			defer f.stream.leave()
+		}
 	}
 	if max(m.ReplicaID, m.ReplicaState.ReplicaID) != f.follower {
 		// Followers fetch on connections between brokers. Other clients must not claim to be a
@@ -59,6 +64,7 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 		r.AwaitMemory() // the converted records are in memory
 	}
 	q := sessionFetch(m, f.version, f.follower)
+	q.IsStream = f.stream != nil
 	if q.Epoch == 0 {
 		caller := r.Caller()
 		q.Owner = replica.SessionOwner{User: caller.Principal.String(), Address: caller.Host}
@@ -70,7 +76,7 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 	}
 	f.session, f.isFullFetch = session, full
 	f.crossRackBytes = f.rackCounter(m)
-	if m.ViaBucket && f.follower != wire.NoBroker && b.Bucket.MayUpload() {
+	if m.ViaBucket && f.follower != wire.NoBroker && f.stream == nil && b.Bucket.MayUpload() {
 		f.bucket = new(bucketRead)
 	}
 	if b.fetchesByRack() && f.follower == wire.NoBroker {
@@ -87,7 +93,14 @@ var fetchHandler = handleAsync(message.KeyFetch, func(b *Broker, r *listen.Reque
 		f.firstTarget = rand.IntN(1 << 20)
 	}
 	f.minBytes = min(int(m.MinBytes), f.maxBytes)
+	if s := f.stream; s != nil {
+		s.maxBytes, f.maxBytes = f.maxBytes, s.window.Room(f.maxBytes)
+	}
 	f.read()
+	if f.isAhead() {
+		f.runAhead()
+		return
+	}
 	if f.respondNow && f.follower == wire.NoBroker {
 		f.confirmOffsetErrors()
 	}
@@ -131,7 +144,7 @@ func sessionFetch(m *message.FetchRequest, version int16, follower wire.BrokerID
 			q.Targets = append(q.Targets, replica.FetchTarget{
 				Topic: t.Topic, TopicID: t.TopicID, Partition: p.Partition, Offset: p.FetchOffset, MaxBytes: p.PartitionMaxBytes,
 				LeaderEpoch: max(p.CurrentLeaderEpoch, wire.NoLeaderEpoch), LastEpoch: max(p.LastFetchedEpoch, wire.NoLeaderEpoch), LogStart: p.LogStartOffset,
-				CleanedTo: p.CleanedTo, RemovedBelow: p.RemovedBelow,
+				CleanedTo: p.CleanedTo, RemovedBelow: p.RemovedBelow, Run: replication.RunID(p.Run),
 			})
 		}
 	}
@@ -166,6 +179,8 @@ type fetch struct {
 
 	crossRackBytes *atomic.Int64 // counts the records; nil: they stay in the rack
 	bucket         *bucketRead   // nil: the response does not go through the bucket
+	stream         *fetchStream  // nil: the fetch gets one response
+	isLingering    bool          // the stream has a response, and waits for more records to go with it
 
 	// topicCodes has the topics that the present read has checked for the consumer, with ErrNone
 	// for those that the consumer may read; nil: nothing is checked, since there is no authorizer
@@ -230,13 +245,14 @@ type fetched struct {
 	isDiverging      bool // the log here differs from what the client fetched before
 	divergingEpoch   wire.LeaderEpoch
 	divergingEnd     wire.Offset
-	slice            storage.Slice // valid if size > 0 and converted is nil
-	converted        []byte        // records in an old format, in memory
-	size             int           // bytes of the records to send
-	offsetCount      int64         // number of offsets from the requested one to the end of these records
-	available        int           // bytes that count for minBytes, see availableOf
-	isThrottled      bool          // the replication throttle applies
-	isHeldBack       bool          // the throttle allows nothing at the moment, or the records are collected for the bucket
+	slice            storage.Slice    // valid if size > 0 and converted is nil
+	converted        []byte           // records in an old format, in memory
+	size             int              // bytes of the records to send
+	end              logcopy.Position // behind the records, for a follower
+	offsetCount      int64            // number of offsets from the requested one to the end of these records
+	available        int              // bytes that count for minBytes, see availableOf
+	isThrottled      bool             // the replication throttle applies
+	isHeldBack       bool             // the throttle allows nothing at the moment, or the records are collected for the bucket
 }
 
 // isUnusual reports whether the result has an error, a divergence or another replica to fetch from.
@@ -261,17 +277,21 @@ func (f *fetch) read() {
 		i := (k + f.firstTarget) % len(f.targets)
 		t, o := f.targets[i], &f.results[i]
 		*o = fetched{highWatermark: -1, lastStable: -1, logStart: -1, preferredReplica: wire.NoBroker}
+		if t.Cursor.IsHalted() {
+			continue
+		}
+		unsent := t.Unsent()
 		if f.topicCodes != nil {
-			o.code = f.checkTopic(&t.FetchTarget)
+			o.code = f.checkTopic(&unsent)
 		}
 		if o.code == wire.ErrNone {
-			f.readTarget(o, &t.FetchTarget)
+			f.readTarget(o, &unsent)
 		}
 		if f.rack != "" {
 			f.referToLeader(o)
 		}
 		if f.follower != wire.NoBroker {
-			f.noteFollower(o, &t.FetchTarget)
+			f.noteFollower(o, &unsent, t.Cursor.Confirmed())
 			// In each leader epoch, a follower does not report what it has synced until it gets a
 			// first response from the leader. Therefore this response must not wait. If consumers
 			// may read from followers, a follower must also get a new high watermark at once.
@@ -305,10 +325,10 @@ func isRefusal(code wire.ErrorCode) bool {
 	return code == wire.ErrTopicAuthorizationFailed || code == wire.ErrUnknownTopicID || code == wire.ErrUnknownTopicOrPartition
 }
 
-// noteFollower notes where the log of a follower ends. This is the offset from which the follower
-// fetches, if its log agrees with the log here up to that offset. If the partition refuses the
-// follower, the result of the target becomes an error.
-func (f *fetch) noteFollower(o *fetched, t *replica.FetchTarget) {
+// noteFollower notes where the log of a follower ends. This is the confirmed offset, if the read of t
+// has found that the two logs agree. If the partition refuses the follower, the result of the target
+// becomes an error.
+func (f *fetch) noteFollower(o *fetched, t *replica.FetchTarget, confirmed wire.Offset) {
 	switch {
 	case o.code == wire.ErrOffsetOutOfRange && o.partition != nil && f.hasMissingRecords(o.partition.Log(), t):
 		o.code = wire.ErrKafkaStorageError // it would delete them to begin again, so it waits until they are copied
@@ -317,7 +337,7 @@ func (f *fetch) noteFollower(o *fetched, t *replica.FetchTarget) {
 		f.addSeed(o)
 	case o.code != wire.ErrNone, o.isDiverging, f.hasReadOnce:
 	default:
-		if code := o.partition.FollowerFetchedFrom(f.follower, f.followerEpoch, t.LeaderEpoch, t.Offset, max(t.LogStart, 0)); code != wire.ErrNone {
+		if code := o.partition.FollowerFetchedFrom(f.follower, f.followerEpoch, t.LeaderEpoch, confirmed, max(t.LogStart, 0)); code != wire.ErrNone {
 			if o.size > 0 {
 				o.slice.Release()
 			}
@@ -444,6 +464,7 @@ func (f *fetch) readRecords(o *fetched, t *replica.FetchTarget, maxBytes int, li
 		start := len(f.descriptions)
 		f.descriptions = f.description.AppendTo(slices.Grow(f.descriptions, 64))
 		o.description = f.descriptions[start:]
+		o.end = f.description.End()
 	}
 	return slice, code, err
 }
@@ -540,23 +561,28 @@ func (f *fetch) startWait() (waits, cancelled bool) {
 	mayRunOnWaker := f.version >= firstVersionOfFormat2 && f.minBytes <= 1 && len(f.targets) <= maxTargetsOnWaker && !f.isHeldBack && !f.awaitsBucket
 	w = replica.NewFetchWait(mayRunOnWaker, func() {
 		stop()
+		if f.stream != nil {
+			f.stream.resume(f, func() { f.resume(w.Cancelled()) })
+			return
+		}
 		if mayRunOnWaker && f.session.Len() > maxTargetsOnWaker && !f.checkConditions() {
 			go f.resume(w.Cancelled()) // it will read all targets
 			return
 		}
 		f.resume(w.Cancelled())
 	})
-	if f.bucket == nil || !f.bucket.isCollecting { // otherwise new records wait for the timeout anyway
+	isCollecting := f.isLingering || f.bucket != nil && f.bucket.isCollecting
+	if !isCollecting { // otherwise new records wait for the timeout anyway
 		w.WatchParked(f.session)
 	}
 	for i, t := range f.targets {
 		switch p := f.results[i].partition; {
-		case p == nil, f.results[i].isParked:
+		case p == nil, f.results[i].isParked, f.isLingering:
 		case f.follower != wire.NoBroker:
 			// If the throttle holds back records of a partition, they are there already, and
 			// WatchEnd would end the wait at once.
 			if !f.results[i].isHeldBack {
-				w.WatchEnd(p, t.Offset, f.results[i].logStart)
+				w.WatchEnd(p, t.Cursor.Next().Offset, f.results[i].logStart)
 			}
 			if f.broker.fetchesByRack() {
 				w.Watch(p, f.results[i].highWatermark)
@@ -567,7 +593,7 @@ func (f *fetch) startWait() (waits, cancelled bool) {
 			w.Watch(p, f.results[i].highWatermark)
 		}
 	}
-	if f.follower != wire.NoBroker && !f.broker.Followers.registerWait(f.session.ID, f.sessionEpoch, w) {
+	if f.follower != wire.NoBroker && !f.isAhead() && !f.broker.Followers.registerWait(f.session.ID, f.sessionEpoch, w) {
 		w.Cancel()
 	}
 	if f.broker.isStopping.Load() { // checked after the registration, so that StopWaiting misses no fetch
@@ -578,6 +604,9 @@ func (f *fetch) startWait() (waits, cancelled bool) {
 	}
 	stop = context.AfterFunc(f.request.Session(), w.Cancel)
 	if w.Start(max(timeout, time.Millisecond)) {
+		if s := f.stream; s != nil {
+			s.waiting, s.abandonWait = f, func() { w.Abandon(); stop() }
+		}
 		return true, false
 	}
 	stop()
@@ -589,11 +618,15 @@ func (f *fetch) startWait() (waits, cancelled bool) {
 func (f *fetch) resume(mustRespond bool) {
 	for waits := false; !waits; {
 		f.read()
+		if f.isAhead() {
+			f.runAhead()
+			return
+		}
 		select {
 		case <-f.request.Session().Done(): // the connection is closed, or the client may not use it any more
 			f.releaseRecords()
 			f.session.Release()
-			f.request.NoReply()
+			f.takeResponse().NoReply()
 			return
 		default:
 		}
@@ -608,7 +641,7 @@ func (f *fetch) resume(mustRespond bool) {
 // refuse answers the whole request with an error, and no partitions. Before version 7 the response
 // has no field for that error, so such a client gets an empty response.
 func (f *fetch) refuse(code wire.ErrorCode) {
-	f.request.Reply(&message.FetchResponse{ErrorCode: code})
+	f.takeResponse().Reply(&message.FetchResponse{ErrorCode: code})
 }
 
 // fetchesByRack reports whether consumers fetch from a replica in their rack.

@@ -40,7 +40,7 @@ func (f *fetch) reply() {
 	f.countResults(reported)
 	w.buffer = listen.GetBuffer(f.maxEncodedBytes(reported))
 	w.b = append(w.buffer.B, 0, 0, 0, 0)
-	w.b = message.AppendResponseHeader(w.b, message.KeyFetch, f.version, f.request.Header.CorrelationID)
+	w.b = message.AppendResponseHeader(w.b, message.KeyFetch, f.version, f.responseID())
 	headerBytes := len(w.b)
 	if w.version >= 1 {
 		w.b = wire.AppendInt32(w.b, throttleMs)
@@ -54,6 +54,12 @@ func (f *fetch) reply() {
 	w.endPiece()
 	total := len(w.b) - 4 + w.bytesOutsideBuffer
 	binary.BigEndian.PutUint32(w.b, uint32(total))
+	if f.stream != nil {
+		f.moveCursors(reported)
+		f.replyDirectly(w.pieces, w.buffer)
+		f.continueStream()
+		return
+	}
 	viaBucket := f.endRound()
 	f.session.Release()
 	if viaBucket {
@@ -86,7 +92,7 @@ func (f *fetch) replyDirectly(pieces []listen.Piece, buffer *listen.Buffer) {
 	if f.crossRackBytes != nil {
 		f.crossRackBytes.Add(int64(f.bytes))
 	}
-	f.request.ReplyPieces(pieces, buffer)
+	f.takeResponse().ReplyPieces(pieces, buffer)
 }
 
 // countResults adds the results with the given indexes to the metrics.
@@ -110,12 +116,12 @@ func (f *fetch) countResults(reported []int) {
 }
 
 // maxEncodedBytes returns an upper limit for the bytes in fetchWriter.b, which must not grow. A
-// partition takes at most 71 bytes without its aborted transactions and the description of its
+// partition takes at most 78 bytes without its aborted transactions and the description of its
 // log, and a topic 30 bytes without its name.
 func (f *fetch) maxEncodedBytes(reported []int) int {
 	size := 128
 	for k, i := range reported {
-		size += 80 + 17*len(f.results[i].aborted) + len(f.results[i].description)
+		size += 87 + 17*len(f.results[i].aborted) + len(f.results[i].description)
 		if k == 0 || !sameTopic(f.targets[reported[k-1]], f.targets[i]) {
 			size += 40 + len(f.targets[i].Topic)
 		}
@@ -130,7 +136,7 @@ func (f *fetch) targetsToReport() []int {
 	reported := make([]int, 0, len(f.targets))
 	for i, t := range f.targets {
 		o := &f.results[i]
-		if o.isParked {
+		if o.isParked || t.Cursor.IsHalted() {
 			continue
 		}
 		if f.session.NoteResult(t, o.size, o.isUnusual(), o.highWatermark, o.logStart) || f.isFullFetch || len(o.description) > 0 {
@@ -250,7 +256,7 @@ func (w *fetchWriter) appendAborted(o *fetched) {
 }
 
 // appendTags encodes the tagged fields of a partition: where the logs diverge (tag 0), the
-// current leader (tag 1), and the description of the log (logDescriptionTag).
+// current leader (tag 1), the description of the log, and the run of a stream.
 func (w *fetchWriter) appendTags(t *replica.SessionTarget, o *fetched) {
 	leader, epoch, hint := w.leaderHint(t, o)
 	count := 0
@@ -261,6 +267,9 @@ func (w *fetchWriter) appendTags(t *replica.SessionTarget, o *fetched) {
 		count++
 	}
 	if len(o.description) > 0 {
+		count++
+	}
+	if w.stream != nil {
 		count++
 	}
 	w.b = append(w.b, byte(count))
@@ -283,10 +292,17 @@ func (w *fetchWriter) appendTags(t *replica.SessionTarget, o *fetched) {
 		w.b = binary.AppendUvarint(binary.AppendUvarint(w.b, logDescriptionTag), uint64(lengthBytes+n))
 		w.b = append(append(w.b, length[:lengthBytes]...), o.description...)
 	}
+	if w.stream != nil {
+		w.b = append(binary.AppendUvarint(w.b, runTag), 4)
+		w.b = wire.AppendInt32(w.b, int32(t.Cursor.Run()))
+	}
 }
 
-// logDescriptionTag is the tag of the field LogDescription in the schema of Fetch.
-const logDescriptionTag = 10000
+// These are the tags of a partition's fields in the schema of Fetch.
+const (
+	logDescriptionTag = 10000
+	runTag            = 10001
+)
 
 // leaderHint returns the current leader for a client that sent its request to another broker, or
 // with an old leader epoch (KIP-951); false: the response needs no leader, or none is known.

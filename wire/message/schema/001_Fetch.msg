@@ -19,6 +19,9 @@
 # OFFSET_OUT_OF_RANGE, that field has the seed of a log with a tier, which needs level 4.
 # From level 6 on, a follower that sets ViaBucket may get a response that has only BucketObject,
 # which refers to the real one (package cluster/remote/bucketlink).
+# From level 8 on, a follower that sets Streams in all fetches of a connection may get responses before
+# their fetches have arrived. Run says what they continue (package replication). It stands where the
+# structs have padding, since their size limits the partitions that a message may have (wire.Reader).
 api 1 Fetch 0-18 flexible 12+
 
 request
@@ -41,6 +44,7 @@ request
       CurrentLeaderEpoch  leaderEpoch  9+ = -1
       FetchOffset         offset
       LastFetchedEpoch    leaderEpoch  12+ = -1
+      Run                 int32        18+ tag 10002
       LogStartOffset      offset       5+ = -1
       PartitionMaxBytes   int32
       ReplicaDirectoryId  uuid         17+ tag 0
@@ -54,6 +58,7 @@ request
   RackId           string            11+
   DescribeLogs     bool              18+ tag 10000
   ViaBucket        bool              18+ tag 10001
+  Streams          bool              18+ tag 10002
 
 response
   ThrottleTimeMs  int32           1+
@@ -81,6 +86,7 @@ response
         ProducerId   producerId  4+
         FirstOffset  offset      4+
       PreferredReadReplica  broker                 11+ = -1
+      Run                   int32                  18+ tag 10001
       Records               records?
       LogDescription        bytes                  18+ tag 10000
   NodeEndpoints   []NodeEndpoint  16+ tag 0
