@@ -49,7 +49,9 @@
 //
 // A sync waits for the reads that the disk got before it. So while a disk is written to, a [Slice] that is not in
 // the page cache is loaded in pieces, within one window for the disk ([vfs.AwaitTurn]). Reading ahead shares this
-// window. The cleaner and the scrubber have one read in flight each, and rates of their own.
+// window. A piece is asked for by a hint, which reads nothing else, but costs much CPU time. If the disk is fast
+// enough for what the kernel reads ahead by itself, some logs get real reads instead. The cleaner and the scrubber
+// have one read in flight each, and rates of their own.
 //
 // # Compaction
 //

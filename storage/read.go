@@ -229,7 +229,7 @@ func (l *Log) Read(from wire.Offset, maxBytes int, upTo wire.Offset, minOneBatch
 		}
 		// If the segment has the batch, but the batch does not fit, the slice is empty.
 		if r.Size > 0 || r.HasBatch {
-			readAhead(r)
+			l.readAhead(r)
 			return Slice{r, i+1 < len(segments) && segments[i+1].Base < upTo, sliceOrigin{l, s, from}}, wire.ErrNone, nil
 		}
 	}

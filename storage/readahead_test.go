@@ -44,7 +44,7 @@ func testReadingAhead(t *testing.T, fsys vfs.FS) {
 	}
 	defer unix.Munmap(ahead)
 
-	startLoader(file, 2*size, size)
+	startLoader(file, name, 2*size, size)
 	file.Release()
 	awaitClosed(t, file)
 	for _, at := range []int{0, size - unix.Getpagesize()} {
@@ -135,6 +135,6 @@ func readCold(t *testing.T, l *Log, from wire.Offset, size int) Slice {
 		t.Fatalf("read from %d: %d bytes, %v, %v; want %d bytes", from, s.Len(), code, err, size)
 	}
 	// Read starts no loader if the kernel was quicker, or if the files are in memory.
-	startLoader(s.found.File, s.found.Position, maxReadAheadBytes)
+	startLoader(s.found.File, l.config.Dir, s.found.Position, maxReadAheadBytes)
 	return s
 }

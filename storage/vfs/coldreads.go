@@ -32,6 +32,7 @@ type coldReads struct {
 
 	mu      sync.Mutex // a leaf lock
 	window  int64
+	streams readStreams
 	waiting []awaitedRoom // oldest first
 	queue   []func()      // loads that wait for a loader, oldest first
 	loaders int
@@ -53,9 +54,22 @@ func coldReadsOf(f File) *coldReads {
 	return &unwatchedReads
 }
 
+// NeedsLoad reports whether a read at a position may have to wait for the disk. A stream calls it
+// with each read, which renews its reservation: see [readStreams]. On other file systems than the
+// real one, it returns false.
+func NeedsLoad(f File, stream string, position int64) bool {
+	c := coldReadsOf(f)
+	c.mu.Lock()
+	c.streams.noteRead(stream, time.Now())
+	c.mu.Unlock()
+	fd, ok := Descriptor(f)
+	return ok && platform.IsCold(fd, position)
+}
+
 // LoadAhead brings a range of a file into the page cache in the background, unless too many ranges wait. The
-// file must stay open until LoadAhead calls done, which it always does.
-func LoadAhead(f File, from, bytes int64, done func()) {
+// file must stay open until LoadAhead calls done, which it always does. Errors are left to the later reader.
+// stream names the files that are read in sequence, such as those of one log.
+func LoadAhead(f File, stream string, from, bytes int64, done func()) {
 	c := coldReadsOf(f)
 	c.mu.Lock()
 	if len(c.queue) >= maxQueuedLoads { // many readers are behind, or the disk hangs
@@ -66,10 +80,12 @@ func LoadAhead(f File, from, bytes int64, done func()) {
 	defer c.mu.Unlock()
 	c.queue = append(c.queue, func() {
 		defer done()
-		if fd, ok := Descriptor(f); ok && c.isContended() {
-			c.loadInPieces(fd, from, bytes)
-		} else {
-			LoadCache(f, from, bytes)
+		switch fd, ok := Descriptor(f); {
+		case !ok:
+		case !c.isContended():
+			platform.LoadCache(fd, from, bytes)
+		default:
+			c.loadInPieces(fd, from, bytes, c.allowsRealReads(fd, stream))
 		}
 	})
 	if c.loaders < maxLoaders {
@@ -100,7 +116,7 @@ func AwaitTurn(f File, from, bytes int64) {
 	// The search for a range reads the pages at its ends, and the read before it those that come first.
 	fd, ok := Descriptor(f)
 	if c := coldReadsOf(f); ok && c.isContended() && platform.IsKnownCold(fd, from+bytes*5/7) {
-		c.loadInPieces(fd, from, bytes)
+		c.loadInPieces(fd, from, bytes, false)
 	}
 }
 
@@ -119,17 +135,36 @@ func (c *coldReads) isContended() bool {
 	return time.Since(time.Unix(0, c.writtenAt.Load())).Abs() < contendedTime
 }
 
-// loadInPieces asks for each piece by a hint. A plain read would make the kernel read further ahead, by up to
-// several megabytes.
-func (c *coldReads) loadInPieces(fd int, from, bytes int64) {
+// allowsRealReads reports whether the disk is fast enough for what the kernel reads ahead of a stream.
+func (c *coldReads) allowsRealReads(fd int, stream string) bool {
+	// An operator can change the disk's setting at any time.
+	runBytes, isKnown := platform.ReadAheadBytes(fd)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if isKnown {
+		// A large read makes the kernel read as much again ahead.
+		c.streams.runBytes = max(runBytes, maxPieceBytes)
+	}
+	return c.streams.reserve(stream, time.Now())
+}
+
+// loadInPieces asks for each piece by a hint, unless isReal is set. A real read makes the kernel
+// read further ahead, by up to several megabytes: see [readStreams].
+func (c *coldReads) loadInPieces(fd int, from, bytes int64, isReal bool) {
 	for end := from + bytes; from < end; {
 		n, inFlight := c.admit(end - from)
 		began, written := time.Now(), c.written.Load()
-		platform.StartRead(fd, from, n)
-		waits := platform.IsKnownCold(fd, from+n/2)
-		platform.AwaitRead(fd, from, n)
+		// A real read gets no probe, which would split the kernel's run of pages.
+		waits := false
+		if isReal {
+			platform.LoadCache(fd, from, n)
+		} else {
+			platform.StartRead(fd, from, n)
+			waits = platform.IsKnownCold(fd, from+n/2)
+			platform.AwaitRead(fd, from, n)
+		}
 		took := time.Since(began)
-		c.release(n, waits, readSample{inFlight: inFlight, took: took, written: c.written.Load() - written})
+		c.release(n, waits, readSample{inFlight: inFlight, took: took, written: c.written.Load() - written, isReal: isReal})
 		spareprocs.NoteWait(took)
 		from += n
 	}
@@ -139,15 +174,13 @@ func (c *coldReads) loadInPieces(fd int, from, bytes int64) {
 func (c *coldReads) admit(wanted int64) (bytes, inFlight int64) {
 	c.mu.Lock()
 	c.window = max(c.window, minReadWindow)
-	// With two pieces in flight, the disk does not idle between them. The kernel may cut a larger hint short.
-	piece := awaitedRoom{bytes: min(wanted, c.window/2, maxPieceBytes), admitted: make(chan int64, 1)}
+	// With two pieces in flight, the disk does not idle between them.
+	piece := awaitedRoom{bytes: min(wanted, c.window/2, c.streams.pieceBytes()), admitted: make(chan int64, 1)}
 	c.waiting = append(c.waiting, piece)
 	c.admitWaitingLocked()
 	c.mu.Unlock()
 	return piece.bytes, <-piece.admitted
 }
-
-const maxPieceBytes = 256 << 10
 
 // release ends a piece. A sample says something about the disk only if the piece has waited for it.
 func (c *coldReads) release(bytes int64, hasWaited bool, s readSample) {
@@ -156,13 +189,17 @@ func (c *coldReads) release(bytes int64, hasWaited bool, s readSample) {
 	if hasWaited {
 		c.window = nextReadWindow(c.window, s, time.Duration(c.syncTime.Load()))
 	}
+	if hasWaited || s.isReal {
+		c.streams.noteSample(s)
+	}
 	c.inFlight.Add(-bytes)
 	c.pieces.ended.Add(1)
 	c.admitWaitingLocked()
 }
 
 func (c *coldReads) admitWaitingLocked() {
-	for len(c.waiting) > 0 && c.inFlight.Load()+c.waiting[0].bytes <= c.window {
+	// One piece always goes, since the window can shrink below a piece that was cut for a larger one.
+	for len(c.waiting) > 0 && (c.inFlight.Load() == 0 || c.inFlight.Load()+c.waiting[0].bytes <= c.window) {
 		c.pieces.begun.Add(1)
 		c.waiting[0].admitted <- c.inFlight.Add(c.waiting[0].bytes)
 		c.waiting = slices.Delete(c.waiting, 0, 1)

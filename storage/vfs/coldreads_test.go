@@ -66,12 +66,25 @@ func TestColdReadsStayWithinTheirWindow(t *testing.T) {
 	})
 }
 
-// A window can shrink below a piece that was cut for a larger one.
-func TestAWaitingPieceFitsTheSmallestWindow(t *testing.T) {
-	c := coldReads{window: maxReadWindow}
-	if n, _ := c.admit(1 << 30); n > minReadWindow {
-		t.Errorf("a piece has %d bytes, and would wait for ever in a window of %d", n, minReadWindow)
-	}
+// A window can shrink below a piece that was cut for a larger one. If it never went, the bubble would deadlock.
+func TestAWaitingPieceOutlastsItsWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := coldReads{window: 2 * maxPieceBytes, streams: readStreams{budget: maxPieceBytes}}
+		first, _ := c.admit(maxPieceBytes)
+		second, _ := c.admit(maxPieceBytes)
+		inFlight := make(chan int64)
+		go func() {
+			_, bytes := c.admit(maxPieceBytes)
+			inFlight <- bytes
+		}()
+		synctest.Wait()
+		c.window = minReadWindow
+		c.release(first, false, readSample{})
+		c.release(second, false, readSample{})
+		if got := <-inFlight; got != maxPieceBytes {
+			t.Errorf("%d bytes were in flight with the third piece, want only its own %d", got, maxPieceBytes)
+		}
+	})
 }
 
 // A read first waits for its pieces, so it no longer hangs in a call that the file counts.
@@ -122,12 +135,12 @@ func TestEachLoadAheadEnds(t *testing.T) {
 		}
 		hang := make(chan struct{})
 		for range maxLoaders {
-			LoadAhead(f, 0, 1, func() { <-hang })
+			LoadAhead(f, "log", 0, 1, func() { <-hang })
 		}
 		synctest.Wait()
 		var ended atomic.Int64
 		for range maxQueuedLoads + 3 {
-			LoadAhead(f, 0, 1, func() { ended.Add(1) })
+			LoadAhead(f, "log", 0, 1, func() { ended.Add(1) })
 		}
 		dropped := ended.Load()
 		close(hang)

@@ -19,6 +19,7 @@ type readSample struct {
 	inFlight int64 // of all cold reads when it began, with its own
 	took     time.Duration
 	written  int64 // to the disk meanwhile
+	isReal   bool  // it was no hint, and may not have waited: see readStreams
 }
 
 // nextReadWindow returns how many bytes may be in flight after a read. The parameter syncTime is how long a sync

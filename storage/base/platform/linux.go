@@ -3,7 +3,10 @@
 package platform
 
 import (
+	"fmt"
 	"os"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -66,24 +69,44 @@ func IsKnownCold(fd int, position int64) bool {
 
 // StartRead makes the kernel begin to read a range of a file into the page cache.
 func StartRead(fd int, from, bytes int64) {
-	_ = unix.Fadvise(fd, from, bytes, unix.FADV_WILLNEED) // only a hint
+	// The kernel may cut a larger hint short.
+	const maxHintBytes = 256 << 10
+	for end := from + bytes; from < end; from += maxHintBytes {
+		_ = unix.Fadvise(fd, from, min(end-from, maxHintBytes), unix.FADV_WILLNEED) // only a hint
+	}
 }
 
-// LoadCache is StartRead, but waits for the bytes. It returns false if it could not try.
-func LoadCache(fd int, from, bytes int64) bool {
+// LoadCache is StartRead, but waits for the bytes. It costs less, because the kernel serves a real
+// read with large runs of pages, and a hint with single pages. The kernel then reads further ahead.
+func LoadCache(fd int, from, bytes int64) {
 	_ = unix.Fadvise(fd, 0, 0, unix.FADV_SEQUENTIAL) // doubles the size of the kernel's reads
-	return AwaitRead(fd, from, bytes)
+	AwaitRead(fd, from, bytes)
 }
 
-// AwaitRead returns when a range of a file is in the page cache, or false if it could not try.
-func AwaitRead(fd int, from, bytes int64) bool {
+// ReadAheadBytes returns how much the kernel reads ahead at once after a LoadCache of up to that size.
+// It is unknown on a file system that does not show its device, such as btrfs.
+func ReadAheadBytes(fd int) (bytes int64, isKnown bool) {
+	var s unix.Stat_t
+	if unix.Fstat(fd, &s) != nil {
+		return 0, false
+	}
+	device := fmt.Sprintf("%d:%d", unix.Major(s.Dev), unix.Minor(s.Dev))
+	text, err := os.ReadFile("/sys/class/bdi/" + device + "/read_ahead_kb")
+	if err != nil { // a partition has the setting of its disk
+		text, _ = os.ReadFile("/sys/dev/block/" + device + "/../bdi/read_ahead_kb")
+	}
+	kib, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	return 2 * kib << 10, err == nil && kib > 0 // with 0, a real read takes one page at a time
+}
+
+// AwaitRead returns when a range of a file is in the page cache, or at once if it cannot try.
+func AwaitRead(fd int, from, bytes int64) {
 	sink, err := unix.Open(os.DevNull, unix.O_WRONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return false
+		return
 	}
 	defer unix.Close(sink)
 	_, _ = unix.Sendfile(sink, fd, &from, int(bytes)) // copies nothing
-	return true
 }
 
 // SetUserTimeout makes a TCP connection break when sent bytes stay unacknowledged for so long.

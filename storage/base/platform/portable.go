@@ -46,13 +46,16 @@ func IsCold(int, int64) bool { return false }
 func IsKnownCold(int, int64) bool { return false }
 
 // AwaitRead does nothing.
-func AwaitRead(int, int64, int64) bool { return false }
+func AwaitRead(int, int64, int64) {}
 
 // StartRead does nothing.
 func StartRead(int, int64, int64) {}
 
 // LoadCache does nothing.
-func LoadCache(int, int64, int64) bool { return false }
+func LoadCache(int, int64, int64) {}
+
+// ReadAheadBytes returns that the size is unknown.
+func ReadAheadBytes(int) (bytes int64, isKnown bool) { return 0, false }
 
 // SetUserTimeout leaves a connection with the system's limit on retransmissions.
 func SetUserTimeout(int, time.Duration) error { return nil }
