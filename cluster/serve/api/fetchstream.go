@@ -129,7 +129,9 @@ func (f *fetch) continueStream() {
 // runAhead sends what the last read has found, or waits. The fetch needs no response of its own, so it
 // has no timeout, and may end at any time.
 func (f *fetch) runAhead() {
-	for f.mayRunAhead() {
+	// A wait may end at once although the read finds nothing. The next fetch needs the turn.
+	const maxReads = 8
+	for reads := 0; reads < maxReads && f.mayRunAhead(); reads++ {
 		wait := time.Hour
 		f.isLingering = f.bytes > 0 || f.respondNow
 		if f.isLingering {

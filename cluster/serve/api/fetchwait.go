@@ -38,7 +38,7 @@ func (f *fetch) startWait() (waits, cancelled bool) {
 	mayRunOnWaker := f.version >= firstVersionOfFormat2 && f.minBytes <= 1 && len(f.targets) <= maxTargetsOnWaker && !f.isHeldBack && !f.awaitsBucket
 	w = replica.NewFetchWait(mayRunOnWaker, func() {
 		stop()
-		if f.stream != nil {
+		if f.stream != nil { // the conditions of a follower's reads change only with its next fetch
 			f.stream.resume(f, func() { f.resume(w.Cancelled()) })
 			return
 		}
