@@ -29,6 +29,7 @@ type cloudCluster struct {
 	disks     []*clouddisk.Disk
 	processes []*launch.Process
 	client    *kgo.Client
+	warmRow   string // the row for which the brokers have last warmed up; "": none
 }
 
 func (c *cloudCluster) isKafka() bool { return c.name == "kafka" }

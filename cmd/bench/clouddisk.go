@@ -16,8 +16,10 @@ import (
 )
 
 const cloudMethod = `Each broker has an emulated network disk, which shares this machine with the brokers and the clients. A cell has the median of its runs, and their range.
-Producers send prepared requests with acks=all, or are Java's with its defaults. Records have 1 KiB. kraftgo syncs before it acknowledges. Kafka does not, and its dirty pages are limited.
+Producers send prepared requests with acks=all, or are Java's with its defaults. Records are distinct JSON events of 1 KiB, unless a row says otherwise.
+kraftgo syncs before it acknowledges. Kafka does not, and its dirty pages are limited.
 The programs take turns. They warm up on unthrottled disks. Between runs the disks are synced, and their page cache is dropped.
+The disks are in memory. When they have taken half of it, new brokers on new disks replace all.
 The share of the disk counts produced and consumed bytes. Bytes per byte and I/Os per MB count writes. With three brokers they are means of the disks.
 What a run has left dirty is written after it, and is in no other figure. Broker CPU is that of all brokers. It and the idle CPU are in % of a core.
 `
@@ -98,7 +100,7 @@ func (b *cloudBench) parse(args []string) error {
 	flags.Func("kafka-set", "a setting `KEY=VALUE` of Kafka; can be repeated", appendTo(&b.kafkaSettings))
 	flags.IntVar(&b.dirtyMiB, "dirty", 0, "limit of the dirty pages of each disk of kraftgo, in MiB; 0: that of the machine")
 	flags.IntVar(&b.kafkaDirtyMiB, "kafka-dirty", 64, "the same for Kafka")
-	flags.DurationVar(&b.kafkaWarmUp, "kafka-warm-up", 30*time.Second, "how long Kafka runs the loads before the first is measured, per broker")
+	flags.DurationVar(&b.kafkaWarmUp, "kafka-warm-up", 30*time.Second, "how long a new Kafka runs its first load before that is measured, per broker")
 	flags.StringVar(&b.script, "peer", "cluster/tests/e2e/peer", "path of the script that fetches Apache Kafka")
 	flags.BoolVar(&b.printsLogs, "logs", false, "print the warnings of the brokers, also if nothing has failed")
 	fillsMemory := flags.Bool("ballast", false, "fill free memory with the pages of a file before each run, so that no broker pays for fresh memory")
@@ -166,36 +168,48 @@ func (b *cloudBench) check() error {
 	return nil
 }
 
-// measureRows starts each program once, and measures the rows that have that many brokers.
+// measureRows measures the rows that have that many brokers.
 func (b *cloudBench) measureRows(fileSystem string, brokers int) (err error) {
-	rows := slices.DeleteFunc(slices.Clone(b.rows), func(r cloudRow) bool { return r.brokers != brokers })
-	if len(rows) == 0 {
-		return nil
+	availableAtFirst, err := memory("MemAvailable")
+	if err != nil {
+		return err
 	}
-	var clusters []*cloudCluster
-	for _, program := range b.programs {
-		c := &cloudCluster{bench: b, broker: broker{name: program}}
-		defer func() { err = errors.Join(err, c.remove(b.printsLogs || err != nil)) }()
-		if err := c.start(fileSystem, brokers); err != nil {
-			return fmt.Errorf("start %s on %s: %w", program, fileSystem, err)
+	clusters := map[string]*cloudCluster{} // by program
+	removeAll := func(printsLogs bool) (err error) {
+		for _, c := range clusters {
+			err = errors.Join(err, c.remove(printsLogs))
 		}
-		if err := c.warmUp(rows); err != nil {
-			return fmt.Errorf("warm up %s on %s: %w", program, fileSystem, err)
-		}
-		clusters = append(clusters, c)
+		clear(clusters)
+		return err
 	}
-	for range b.runs {
-		for _, row := range rows {
-			for _, c := range clusters {
-				figures, err := c.measure(row)
-				if err != nil {
-					return fmt.Errorf("%s with %s on %s: %w", row.name, c.name, fileSystem, err)
-				}
-				fmt.Fprintln(os.Stderr, time.Now().Format(time.TimeOnly), fileSystem, row.name, c.name+":", figures)
-				b.table.add(cloudKey{fileSystem, row.label, c.name}, figures)
+	defer func() { err = errors.Join(err, removeAll(b.printsLogs || err != nil)) }()
+	programs := slices.Clone(b.programs)
+	for _, row := range b.rows {
+		for run := 0; run < b.runs && row.brokers == brokers; run++ {
+			// Deleting topics would not free the memory, and would disturb the next run.
+			available, err := memory("MemAvailable")
+			if err == nil && available < availableAtFirst/2 {
+				err = removeAll(b.printsLogs)
 			}
+			if err != nil {
+				return err
+			}
+			for _, program := range programs {
+				if clusters[program] == nil {
+					clusters[program] = &cloudCluster{bench: b, broker: broker{name: program}}
+					if err := clusters[program].start(fileSystem, brokers); err != nil {
+						return fmt.Errorf("start %s on %s: %w", program, fileSystem, err)
+					}
+				}
+				figures, err := clusters[program].measure(row)
+				if err != nil {
+					return fmt.Errorf("%s with %s on %s: %w", row.name, program, fileSystem, err)
+				}
+				fmt.Fprintln(os.Stderr, time.Now().Format(time.TimeOnly), fileSystem, row.name, program+":", figures)
+				b.table.add(cloudKey{fileSystem, row.label, program}, figures)
+			}
+			slices.Reverse(programs)
 		}
-		slices.Reverse(clusters)
 	}
 	return nil
 }

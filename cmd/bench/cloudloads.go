@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,7 @@ type cloudRow struct {
 	isKeyed                        bool
 	isSingle                       bool // a producer sends one batch at a time
 	hasConsumer                    bool
+	values                         valueKind
 	// java replaces the prepared requests and the fields above that describe them; nil: the row has no Java clients.
 	java *javaLoad
 }
@@ -35,19 +37,23 @@ var cloudRows = []cloudRow{
 	{name: "writers", label: "20 writers of single records, 6 partitions", brokers: 1, producers: 20, partitions: 6, batchKiB: 1, isSingle: true},
 	// Keys spread a producer's records over all partitions, so its batches are small.
 	{name: "keyed", label: "keyed records in 2 KiB batches, 4 producers, 200 partitions", brokers: 1, producers: 4, partitions: 200, batchKiB: 2, isKeyed: true},
+	{name: "keyed-random", label: "keyed random bytes in 2 KiB batches, 4 producers, 200 partitions", brokers: 1, producers: 4, partitions: 200, batchKiB: 2, isKeyed: true,
+		values: randomBytes},
 	{name: "lagging", label: "16 KiB batches, 4 producers, 6 partitions, and a lagging consumer", brokers: 1, producers: 4, partitions: 6, batchKiB: 16, hasConsumer: true},
 	{name: "three", label: "three brokers and replicas, 16 KiB batches, 4 producers, 6 partitions", brokers: 3, producers: 4, partitions: 6, batchKiB: 16},
 	{name: "java-backlog", label: "Java: 30 MB/s on 6 partitions, and a consumer of a backlog on 24", brokers: 1, partitions: 6, hasConsumer: true,
 		java: &javaLoad{producers: 1, recordsPerSecond: 29_297, acks: "all", consumedTopic: wideBacklogRow.name}},
 	{name: "java-keyed", label: "Java: keys, 4 producers, 200 partitions", brokers: 1, partitions: 200, java: &javaLoad{producers: 4, acks: "all", isKeyed: true}},
 	{name: "java-wide", label: "Java: keys, 4 producers, 1,000 partitions", brokers: 1, partitions: 1000, java: &javaLoad{producers: 4, acks: "all", isKeyed: true}},
+	{name: "java-paced", label: "Java: 70 MB/s with keys, 4 producers, 200 partitions", brokers: 1, partitions: 200,
+		java: &javaLoad{producers: 4, recordsPerSecond: 68_359, acks: "all", isKeyed: true}},
 	{name: "java-acks1", label: "Java: acks=1, 4 producers, 6 partitions", brokers: 1, partitions: 6, java: &javaLoad{producers: 4, acks: "1"}},
 }
 
 // These rows write what the lagging consumers read.
 var (
-	backlogRow     = cloudRow{name: "backlog", producers: 1, partitions: 1, batchKiB: 64}
-	wideBacklogRow = cloudRow{name: "wide-backlog", producers: 1, partitions: 24, batchKiB: 16}
+	backlogRow     = cloudRow{name: "backlog", producers: 1, partitions: 1, batchKiB: 64, values: zeroBytes}
+	wideBacklogRow = cloudRow{name: "wide-backlog", producers: 1, partitions: 24, batchKiB: 16, values: zeroBytes}
 )
 
 // backlog returns the row that writes what this row's consumer reads.
@@ -61,34 +67,35 @@ func (r cloudRow) backlog() cloudRow {
 // The Java producer's defaults of max.in.flight.requests.per.connection and max.request.size.
 const javaRequestsInFlight, javaRequestKiB = 5, 1024
 
-// batch returns a batch just below the row's size. Its values are zeros, which take none of the
-// emulated disk's memory. Neither the brokers nor the disk's timing treat zeros specially.
-func (r cloudRow) batch() []byte {
+// batch returns a batch just below the row's size.
+func (r cloudRow) batch(values *valueSource) []byte {
 	const batchHeaderBytes, maxRecordOverhead = 61, 13
 	records := make([]kmsg.Record, r.batchKiB)
 	for i := range records {
 		if r.isKeyed {
-			records[i].Key = fmt.Appendf(nil, "key-%04d", i)
+			records[i].Key = fmt.Appendf(nil, "%08x", values.random.Uint32())
 		}
-		records[i].Value = make([]byte, (r.batchKiB<<10-batchHeaderBytes)/len(records)-maxRecordOverhead-len(records[i].Key))
+		records[i].Value = values.next((r.batchKiB<<10-batchHeaderBytes)/len(records) - maxRecordOverhead - len(records[i].Key))
 	}
 	return batchOf(records, -1, -1, -1)
 }
 
 // requests returns what a producer sends to one leader, in turn. As with Java, a request has one
 // batch for each partition, as far as they fit.
-func (r cloudRow) requests(partitions []int32) (requests [][]byte) {
+func (r cloudRow) requests(partitions []int32, values *valueSource) (requests [][]byte) {
 	perRequest := min(len(partitions), javaRequestKiB/r.batchKiB)
 	if r.isSingle {
 		perRequest = 1
 	}
-	batch := r.batch()
-	for first := 0; first < len(partitions); first += perRequest {
-		topic := kmsg.ProduceRequestTopic{Topic: r.name}
-		for _, p := range partitions[first:min(first+perRequest, len(partitions))] {
-			topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
+	// In each round, every partition gets one batch.
+	for range max(1, distinctBytes/r.producers/len(partitions)/(r.batchKiB<<10)) {
+		for some := range slices.Chunk(partitions, perRequest) {
+			topic := kmsg.ProduceRequestTopic{Topic: r.name}
+			for _, p := range some {
+				topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: r.batch(values)})
+			}
+			requests = append(requests, prepare(&kmsg.ProduceRequest{Version: 7, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{topic}}))
 		}
-		requests = append(requests, prepare(&kmsg.ProduceRequest{Version: 7, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{topic}}))
 	}
 	return requests
 }
@@ -121,10 +128,11 @@ type cloudLoad struct {
 }
 
 func startCloudLoad(row cloudRow, leaders map[string][]int32) *cloudLoad {
-	l := &cloudLoad{row: row, batchBytes: len(row.batch())}
+	values := newValueSource(row.values)
+	l := &cloudLoad{row: row, batchBytes: len(row.batch(values))}
 	for address, partitions := range leaders {
-		requests := row.requests(partitions)
 		for i := range row.producers {
+			requests := row.requests(partitions, values)
 			l.startClient(address, func(c *preparedConn) error { return l.produce(c, requests, i) })
 		}
 		if row.hasConsumer {

@@ -19,36 +19,36 @@ const (
 	// demotionTime is the shortest run that can show a demotion, which takes five slow seconds.
 	demotionTime = 8 * time.Second
 	// Java's clients need a moment to connect and fill their buffers, and a run must have a checkpoint.
-	javaWarmUp, javaLeadIn, javaRunTime = 4 * time.Second, 2 * time.Second, 15 * time.Second
+	javaWarmUp, javaLeadIn, javaRunTime = 8 * time.Second, 2 * time.Second, 15 * time.Second
 	// minAvailableBytes is the memory without which no run begins, since the disks are in memory.
 	minAvailableBytes = 1 << 30
 )
 
-// warmUp creates the topics, and runs the loads on the unthrottled disks.
-func (c *cloudCluster) warmUp(rows []cloudRow) error {
-	for _, row := range rows {
-		leadIn, length := c.bench.timesOf(row)
-		runBytes := int64(c.bench.speed.MBPerSecond * 1e6 * (leadIn + length).Seconds())
-		if row.hasConsumer {
-			// The backlog is more than the disk can read in a run.
-			if err := c.fill(row.backlog(), runBytes+runBytes/10, nodeLimit); err != nil {
-				return err
-			}
-		}
-		// kraftgo creates the files of its write-ahead log as it needs them, and reuses them from then on.
-		bytes, limit := runBytes, 1500*time.Millisecond
-		if row.java != nil {
-			limit = javaWarmUp
-		}
-		if c.isKafka() {
-			// The compilers of the JVMs share the cores.
-			bytes, limit = math.MaxInt64, c.bench.kafkaWarmUp*time.Duration(row.brokers)/time.Duration(len(rows))
-		}
-		if err := c.fill(row, bytes, limit); err != nil {
+// warmUp creates the topics of a row, and runs its load on the unthrottled disks.
+func (c *cloudCluster) warmUp(row cloudRow) error {
+	leadIn, length := c.bench.timesOf(row)
+	runBytes := int64(c.bench.speed.MBPerSecond * 1e6 * (leadIn + length).Seconds())
+	if row.hasConsumer {
+		// The backlog is more than the disk can read in a run.
+		if err := c.fill(row.backlog(), runBytes+runBytes/10, nodeLimit); err != nil {
 			return err
 		}
 	}
-	return nil
+	// kraftgo creates the files of its write-ahead log as it needs them, and reuses them from then on.
+	bytes, limit := runBytes, 1500*time.Millisecond
+	if row.java != nil {
+		limit = javaWarmUp
+	}
+	if c.isKafka() {
+		// Kafka only has its code to compile, and writes gigabytes meanwhile.
+		bytes, row.values = math.MaxInt64, zeroBytes
+		if c.warmRow == "" {
+			// The compilers of the JVMs share the cores.
+			limit = c.bench.kafkaWarmUp * time.Duration(row.brokers)
+		}
+	}
+	c.warmRow = row.name
+	return c.fill(row, bytes, limit)
 }
 
 // fill runs a load until it has produced that many bytes, or until the time limit.
@@ -73,10 +73,12 @@ func (c *cloudCluster) startLoad(row cloudRow) (runningLoad, error) {
 		return nil, err
 	}
 	if available < minAvailableBytes {
-		return nil, fmt.Errorf("only %d MiB of memory are left for the disks; choose fewer -rows, -runs or -seconds", available>>20)
+		return nil, fmt.Errorf("only %d MiB of memory are left for the disks; choose fewer -programs or -seconds", available>>20)
 	}
 	if row.java != nil {
-		return c.bench.java.start(strings.Join(slices.Collect(maps.Keys(leaders)), ","), row.name, *row.java)
+		load := *row.java
+		load.values = row.values
+		return c.bench.java.start(strings.Join(slices.Collect(maps.Keys(leaders)), ","), row.name, load)
 	}
 	return startCloudLoad(row, leaders), nil
 }
@@ -147,6 +149,11 @@ func (b *cloudBench) timesOf(row cloudRow) (leadIn, length time.Duration) {
 
 // measure makes one run on the throttled disks.
 func (c *cloudCluster) measure(row cloudRow) (cloudFigures, error) {
+	if c.warmRow != row.name {
+		if err := c.warmUp(row); err != nil {
+			return nil, fmt.Errorf("warm up: %w", err)
+		}
+	}
 	leadIn, length := c.bench.timesOf(row)
 	if err := errors.Join(c.bench.ballast.fill(), c.onDisks((*clouddisk.Disk).Throttle)); err != nil {
 		return nil, err

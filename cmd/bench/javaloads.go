@@ -30,6 +30,7 @@ type javaLoad struct {
 	recordsPerSecond int // of all producers; 0: as many as they can
 	acks             string
 	isKeyed          bool
+	values           valueKind
 	consumedTopic    string // "": there is no consumer
 }
 
@@ -58,6 +59,19 @@ func startJavaClients() (*javaClients, error) {
 
 func (j *javaClients) close() error { return errors.Join(j.process.Kill(), os.RemoveAll(j.classes)) }
 
+// valuesFile returns a file with the values of a load, one after the other. The first call writes it.
+func (j *javaClients) valuesFile(kind valueKind) (string, error) {
+	name := filepath.Join(j.classes, fmt.Sprint("values-", kind))
+	if _, err := os.Stat(name); err == nil {
+		return name, nil
+	}
+	source, all := newValueSource(kind), make([]byte, 0, distinctBytes)
+	for len(all) < distinctBytes {
+		all = append(all, source.next(1<<10)...)
+	}
+	return name, os.WriteFile(name, all, 0o600)
+}
+
 // runningJavaLoad implements [runningLoad].
 type runningJavaLoad struct {
 	clients *javaClients
@@ -75,7 +89,11 @@ func (j *javaClients) start(seeds, topic string, l javaLoad) (*runningJavaLoad, 
 	if l.consumedTopic != "" {
 		consumed = l.consumedTopic
 	}
-	if _, err := fmt.Fprintln(j.input, seeds, topic, l.producers, l.recordsPerSecond, l.acks, keys, consumed); err != nil {
+	values, err := j.valuesFile(l.values)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := fmt.Fprintln(j.input, seeds, topic, l.producers, l.recordsPerSecond, l.acks, keys, consumed, values); err != nil {
 		return nil, fmt.Errorf("the Java clients have ended: %w", err)
 	}
 	r := &runningJavaLoad{clients: j, ended: make(chan error, 1)}
