@@ -14,6 +14,7 @@ const (
 	GateShareLosses
 	GateLaggingCopies
 	GateFetchStreams
+	GateCompressedWAL
 )
 
 // gates has the level of each gate, and what it turns on, as a phrase for an operator.
@@ -29,6 +30,7 @@ var gates = [...]struct {
 	GateShareLosses:     {8, "a notice of dropped records of a share group that outlasts a change of the leader"},
 	GateLaggingCopies:   {8, "the repair of missing records from a replica that is not in sync"},
 	GateFetchStreams:    {8, "replication in one round trip between brokers"},
+	GateCompressedWAL:   {8, "the compression of the write-ahead log while the disk is the limit"},
 }
 
 // Level returns the level at which the gate opens.

@@ -124,7 +124,7 @@ func (a *walWriter) endBypassLocked(w syncWork) {
 	a.setBypassedLocked(a.bypassed - w.bypassed)
 	// A sync that writes files or names is slower than those between which the choice is made.
 	if a.client != nil && !w.bypassedSince.IsZero() && !w.writesFiles() {
-		a.client.NoteSyncWait(time.Since(w.bypassedSince))
+		a.client.NoteSyncWait(w.bypassed, time.Since(w.bypassedSince))
 	}
 }
 

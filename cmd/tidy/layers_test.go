@@ -28,7 +28,7 @@ var layers = []struct{ name, patterns string }{
 	// The last two layers are above the product, so that its binary contains neither.
 	{"test support", `cluster/tests cluster/kraftgotest cluster/schemas/internal/schematest
 		cluster/operate/clientlogin/logintest cluster/security/sso/ssotest cmd/kraftgo/internal/commandtest
-		coordinator/shard/shardtest metadata/reference`},
+		coordinator/shard/shardtest metadata/reference storage/wal/waltest`},
 	{"tools", "cmd"},
 }
 

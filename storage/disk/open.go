@@ -157,6 +157,7 @@ func (d *Disk) open() (r Report, err error) {
 		d.wal = wal.New(wal.Options{
 			SyncLogs: syncLogs, FS: fsys, Dir: dir, DirectoryID: d.uuid, MaxBytes: d.options.WALBytes, MinFileBytes: d.options.WALFileBytes, MaxFileBytes: 8 * d.options.WALFileBytes, OnFault: d.markFailed,
 			MaxClients: d.options.OpenFiles, MayGrow: d.mayGrowWAL,
+			MayCompress: d.options.MayCompressWAL, CompressesAlways: d.options.CompressesWALAlways,
 		})
 	}
 	open := func() (err error) {

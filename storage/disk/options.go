@@ -81,9 +81,11 @@ type Options struct {
 	// WALBytes is how many bytes the files of the write-ahead log may have together. All logs share
 	// this write-ahead log, which has goroutines of its own. If WALBytes is 0, there is no
 	// write-ahead log, and each log syncs its own files after appends.
-	WALBytes           int64
-	WALFileBytes       int64         // size of the first file, for tests; 0: see [wal.Options]
-	CheckpointInterval time.Duration // between checkpoints of changed logs; default 1 minute
+	WALBytes            int64
+	WALFileBytes        int64         // size of the first file, for tests; 0: see [wal.Options]
+	MayCompressWAL      func() bool   // see [wal.Options.MayCompress]
+	CompressesWALAlways bool          // see [wal.Options.CompressesAlways]
+	CheckpointInterval  time.Duration // between checkpoints of changed logs; default 1 minute
 	// CheckpointBytes is how many bytes may be appended to all logs together before the next
 	// checkpoint begins, even if CheckpointInterval has not passed. Recovery reads what was written
 	// since the last checkpoint: without this limit, a broker that takes 250 MB a second would read

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/storage/wal/waltest"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -47,6 +48,10 @@ type walMachine struct {
 	models     map[Replica]*walModel
 	lastNumber int
 	restored   int64
+	// restoredCompressed is the part of restored from write-ahead logs with compressed groups.
+	restoredCompressed int64
+	// compresses says whether the next Open compresses the write-ahead log.
+	compresses bool
 	// history is printed after a failure, because another run with the same seed does not always
 	// repeat the failure: the goroutines run in another order.
 	history []string
@@ -76,12 +81,17 @@ func (m *walMachine) open(t *rapid.T) {
 	t.Helper()
 	m.hooks = newHooked(m.fs)
 	m.hooks.setHook(m.defaultHook)
+	m.compresses = rapid.Bool().Draw(t, "compresses")
+	hadCompressed := waltest.HasCompressedGroup(m.fs, "/d")
 	d, report, err := Open(m.options(m.hooks))
 	if err != nil {
 		t.Fatal(err)
 	}
 	m.disk = d
 	m.restored += report.Restored
+	if hadCompressed {
+		m.restoredCompressed += report.Restored
+	}
 }
 
 // defaultHook is called before each operation, unless a test sets another hook. While full is set,
@@ -102,6 +112,7 @@ func (m *walMachine) defaultHook(op vfs.Op, name string) error {
 func (m *walMachine) options(fs vfs.FS) Options {
 	return Options{
 		Dir: "/d", FS: fs, BootID: func() string { return "boot-1" }, WALBytes: 64 << 10, WALFileBytes: 16 << 10, CheckpointInterval: time.Hour, RetentionInterval: time.Hour,
+		MayCompressWAL: func() bool { return true }, CompressesWALAlways: m.compresses,
 		LogOptions: func(r Replica) storage.Options {
 			if model := m.models[r]; model != nil {
 				return model.options
@@ -525,7 +536,7 @@ func (m *walMachine) actions() map[string]func(*rapid.T) {
 // Records that were truncated or deleted do not come back: at the offset of such a record, the log
 // has the record that was appended there later, or none.
 func TestWALAgainstModel(t *testing.T) {
-	restored := int64(0)
+	var restored, restoredCompressed int64
 	rapid.Check(t, func(t *rapid.T) {
 		m := &walMachine{fs: vfs.NewMem(), models: map[Replica]*walModel{
 			firstReplica:  {options: storage.Options{SegmentBytes: 6000, RetentionAge: storage.Unlimited}},
@@ -564,8 +575,9 @@ func TestWALAgainstModel(t *testing.T) {
 			t.Fatal(err)
 		}
 		restored += m.restored
+		restoredCompressed += m.restoredCompressed
 	})
-	if restored == 0 {
-		t.Fatal("no bytes were restored from the write-ahead log in any run; want some, or the test checks nothing")
+	if restoredCompressed == 0 || restored == restoredCompressed {
+		t.Fatalf("%d bytes were restored, %d of them beside compressed groups; want some of each, or the test checks nothing", restored, restoredCompressed)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/storage/wal/waltest"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 )
@@ -95,6 +96,7 @@ func TestWALUnderConcurrentWork(t *testing.T) {
 			return nil
 		}))
 		o.LogOptions = func(Replica) storage.Options { return storage.Options{SegmentBytes: 100_000} }
+		o.MayCompressWAL, o.CompressesWALAlways = func() bool { return true }, round%4 >= 2
 		d, _ := mustOpen(t, o)
 		var lastNumber atomic.Int64
 		var running sync.WaitGroup
@@ -119,16 +121,21 @@ func TestWALUnderConcurrentWork(t *testing.T) {
 				}
 			})
 		}
+		hasCompressed := false
 		for cut := range uint64(4) {
 			deadline := wait.NewDeadline(t)
 			for target := lastNumber.Load() + 500; lastNumber.Load() < target && !t.Failed(); {
 				deadline.Check("%d batches were appended, want %d", lastNumber.Load(), target)
 				runtime.Gosched()
 			}
+			hasCompressed = hasCompressed || waltest.HasCompressedGroup(m, "/d")
 			checkAfterPowerCut(t, m, d, logs, round*100+cut)
 		}
 		close(stop)
 		running.Wait()
+		if o.CompressesWALAlways && !hasCompressed {
+			t.Errorf("round %d: no power cut has met a compressed group, want some", round)
+		}
 		for r := range logs {
 			waitDurable(t, d.Log(r.Key()))
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/storage/wal/waltest"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
 	"github.com/kraftgo/kraftgo/wire/compress"
@@ -173,6 +174,9 @@ func TestRecordsInTheWriteAheadLogAreNotLost(t *testing.T) {
 				t.Fatal("after 30 s no write-ahead log had the last three records, want one that has them")
 			}
 			continue
+		}
+		if !waltest.HasCompressedGroup(fsys, "/d") {
+			t.Error("the write-ahead log has no compressed group, want the records in such groups")
 		}
 		found, r := checkPath(t, fsys, "/d")
 		if len(found) > 0 || r.Lost != 0 {

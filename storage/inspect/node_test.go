@@ -72,6 +72,8 @@ func (n *node) start(t anyTest) disk.Report {
 	t.Helper()
 	d, r, err := disk.Open(disk.Options{
 		Dir: "/d", FS: n.fs, LogOptions: func(disk.Replica) storage.Options { return n.options }, WALBytes: 1 << 20, WALFileBytes: 128 << 10,
+		// Records that the inspection finds only in the write-ahead log are compressed there, if they shrink.
+		MayCompressWAL: func() bool { return true }, CompressesWALAlways: true,
 		Now: func() time.Time { return time.UnixMilli(n.now.Load()) }, BootID: func() string { return string(rune('a' + n.boots)) },
 		OnDurable: func(id wire.TopicIDPartition, o wire.Offset) { n.reported.Store(id, o) },
 	})

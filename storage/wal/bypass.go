@@ -26,6 +26,9 @@ const (
 	// maxSmallBytes is the backlog up to which a log stays out of that decision. An offset commit would
 	// otherwise wait for the syncs of all other logs.
 	maxSmallBytes = 4 << 10
+	// Syncs of less than smallSyncBytes carry less than groups of the same cost. A basic cloud volume
+	// makes 1,400 syncs per second, and writes 62 MB/s twice.
+	smallSyncBytes = 40 << 10
 )
 
 // ShouldBypass reports whether the partition's log should sync its own file for n more bytes, and
@@ -42,18 +45,34 @@ func (c *Client) ShouldBypass(n int64) bool {
 	if l.mu.backlog+n > maxBacklog {
 		l.mu.disk.crowdedAt = now
 	}
-	if isSaturated(l.mu.backlog, l.mu.waitingLogs, now.Before(l.mu.saturatedUntil)) {
+	wasSaturated := now.Before(l.mu.saturatedUntil) && !l.beatsSyncsLocked()
+	if isSaturated(l.costLocked(l.mu.backlog), l.mu.waitingLogs, wasSaturated) {
 		l.mu.saturatedUntil = now.Add(saturatedBypasses * l.mu.disk.bypassTime())
 	}
 	allBypass := now.Before(l.mu.saturatedUntil)
 	l.mayBeSaturated.Store(allBypass)
-	if allBypass || isWorthASync(n, own, l.mu.backlog+n, l.mu.disk.backlogLimit(now)) {
+	isWorthIt := isWorthASync(l.costLocked(n), l.costLocked(own), l.costLocked(l.mu.backlog+n), l.mu.disk.backlogLimit(now))
+	if allBypass || own > fullSyncBytes || isWorthIt {
 		c.bypassUntil = now.Add(l.mu.disk.bypassTime())
 	} else if now.After(c.bypassUntil) {
 		c.bypassUntil = time.Time{}
 	}
 	return !c.bypassUntil.IsZero()
 }
+
+// costLocked returns how many bytes, written twice in full, cost the disk as much as n bytes do, whose
+// second copy is compressed. The thresholds above, except for fullSyncBytes, are for such costs.
+func (l *Log) costLocked(n int64) int64 { return int64(float64(n) * (1 + l.mu.compression.ratio) / 2) }
+
+// beatsSyncsLocked reports whether compressed groups would carry more than the syncs of the logs
+// now do. Syncs grow until they carry the load, so their backlog alone never shows that.
+func (l *Log) beatsSyncsLocked() bool {
+	isShrinking := l.mu.compression.ratio < 1-1.0/minSavingDivisor
+	return isShrinking && l.costLocked(l.mu.disk.syncBytes) < smallSyncBytes
+}
+
+// IsDiskLimit reports whether the writes of groups have lately waited for the disk's bandwidth.
+func (c *Client) IsDiskLimit() bool { return c.log.isDiskLimit.Load() }
 
 // isSaturated decides by the backlog of all logs, and the number of logs that have one.
 func isSaturated(backlog, logs int64, wasSaturated bool) bool {
@@ -66,7 +85,7 @@ func isSaturated(backlog, logs int64, wasSaturated bool) bool {
 // isWorthASync decides by the size of an append, the backlog of its log, that of all logs, and
 // diskModel.backlogLimit.
 func isWorthASync(n, own, all, limit int64) bool {
-	return own > fullSyncBytes || (own > minBypassBytes || n > minLoneBytes) && all > limit
+	return (own > minBypassBytes || n > minLoneBytes) && all > limit
 }
 
 // SetBypassed reports how many bytes wait for a sync of the partition's own file.
@@ -76,12 +95,12 @@ func (c *Client) SetBypassed(n int64) {
 	c.setBypassedLocked(n)
 }
 
-// NoteSyncWait reports how long bytes that have bypassed the write-ahead log waited for their sync.
-func (c *Client) NoteSyncWait(took time.Duration) {
+// NoteSyncWait reports how long some bytes that have bypassed the write-ahead log waited for their sync.
+func (c *Client) NoteSyncWait(bytes int64, took time.Duration) {
 	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.disk = l.mu.disk.afterSync(took, time.Now())
+	l.mu.disk = l.mu.disk.afterSync(bytes, took, time.Now())
 }
 
 func (c *Client) setBypassedLocked(n int64) {

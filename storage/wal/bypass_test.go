@@ -60,7 +60,7 @@ func TestSlowSyncsRaiseTheBacklogLimit(t *testing.T) {
 	} {
 		m := disk
 		for range c.syncs {
-			m = m.afterSync(c.wait, now)
+			m = m.afterSync(minBypassBytes, c.wait, now)
 		}
 		if got := m.backlogLimit(now); got < c.least || got > c.most {
 			t.Errorf("%s: the limit is %d, want %d to %d", name, got, c.least, c.most)
@@ -136,7 +136,7 @@ func TestOnlyBusyLogsOfABusyDiskBypass(t *testing.T) {
 		l.mu.disk = measuredDisk(time.Millisecond, 100e6)
 		syncSlowly := func() {
 			for range 100 {
-				other.NoteSyncWait(200 * time.Millisecond)
+				other.NoteSyncWait(minBypassBytes, 200*time.Millisecond)
 			}
 			other.SetBypassed(500 << 10)
 		}

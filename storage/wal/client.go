@@ -30,6 +30,8 @@ type Client struct {
 	addIndex      int    // of this client in group.lastAdds
 	closed        bool
 	bypassed      int64 // see SetBypassed
+	// retryCompressionAt is the value of compression.plainBytes from which Adds join runs again.
+	retryCompressionAt int64
 }
 
 // Add adds bytes to the write-ahead log. The partition's log has just written them into the segment
@@ -76,6 +78,7 @@ func (c *Client) Stage(base wire.Offset, position int64, bytes []byte, end wire.
 	g.lastAdds[c.addIndex].end, g.lastAdds[c.addIndex].generation = end, generation
 	g.lastAdds[c.addIndex].bytes += int64(len(bytes))
 	c.addBacklogLocked(int64(len(bytes)))
+	c.addToRunLocked(g, n, bytes)
 	return true
 }
 

@@ -18,7 +18,12 @@ type diskModel struct {
 	// ext4 commits its journal for one sync after the other, where XFS overlaps them.
 	syncWait  time.Duration
 	syncedAt  time.Time // when syncWait was measured
+	syncBytes int64     // the mean size of these syncs
 	crowdedAt time.Time // when more than maxBacklog bytes last waited
+	// slowBytes and slowTime are the sums over the last large writes, all of which were slow.
+	slowBytes int64
+	slowTime  time.Duration
+	limitedAt time.Time // when these last showed that the disk is the limit
 }
 
 // unmeasuredDisk is a network disk with bandwidth to spare. Only writes can show that it has none.
@@ -33,9 +38,19 @@ const (
 	halfLife = 5 * time.Second
 	// smoothing is about how many writes an estimate needs to follow a change.
 	smoothing = 8
+	// syncSmoothing is the same for the sizes of syncs, which rise and fall within a round of all logs.
+	syncSmoothing = 256
 	// A bypass lasts so many latencies, which is several syncs, and at least minBypassTime.
 	bypassLatencies = 50
 	minBypassTime   = 50 * time.Millisecond
+	// A write is slow if the disk transfers less than maxSlowRate bytes per second for it, which is a
+	// fraction of what a core compresses.
+	maxSlowRate = 175e6
+	// The disk is the limit if slow writes in a row have had so many bytes in flight, and taken so long.
+	minSlowBytes, minSlowTime = 8 << 20, 100 * time.Millisecond
+	// limitTime is for how long that still counts. Compression takes the load off the disk, so only
+	// a try without it shows whether it is still needed.
+	limitTime = 10 * time.Second
 )
 
 // writeSample is one measured write.
@@ -60,12 +75,30 @@ func (m diskModel) after(s writeSample) diskModel {
 		measured := min(max(penalties*maxBacklog/float64(s.inFlight), 1), maxLoad)
 		m.load, m.measuredAt = m.loadAt(s.begun), s.begun
 		m.load += (measured - m.load) / smoothing
+		m = m.afterLargeWrite(s)
+	}
+	return m
+}
+
+// afterLargeWrite returns the model that has learned whether the disk is the limit. The mean load
+// cannot tell, since a few writers that wait for the CPU raise it too. A disk's queue spares no write.
+func (m diskModel) afterLargeWrite(s writeSample) diskModel {
+	if s.took-m.latency < time.Duration(s.inFlight)*time.Second/maxSlowRate {
+		m.slowBytes, m.slowTime = 0, 0
+		return m
+	}
+	m.slowBytes += s.inFlight
+	m.slowTime += s.took
+	if m.slowBytes >= minSlowBytes && m.slowTime >= minSlowTime {
+		m.slowBytes, m.slowTime = 0, 0
+		m.limitedAt = s.begun
 	}
 	return m
 }
 
 // afterSync returns the model that has learned from a sync of a log that bypasses.
-func (m diskModel) afterSync(took time.Duration, now time.Time) diskModel {
+func (m diskModel) afterSync(bytes int64, took time.Duration, now time.Time) diskModel {
+	m.syncBytes += (bytes - m.syncBytes) / syncSmoothing
 	// Such a sync was slow since the disk had much to transfer, and a second write would only add to that.
 	if m.crowdedAt.After(now.Add(-took)) {
 		took = 0
@@ -110,6 +143,9 @@ func (m diskModel) backlogLimit(now time.Time) int64 {
 	penalties := max(float64(m.syncWaitAt(now)-m.latency)/float64(m.syncPenalty()), 1)
 	return min(int64(maxBacklog*penalties/m.loadAt(now)), maxBacklog)
 }
+
+// isLimit reports whether writes have lately waited for the disk's bandwidth.
+func (m diskModel) isLimit(now time.Time) bool { return now.Before(m.limitedAt.Add(limitTime)) }
 
 // bypassTime returns for how long a log keeps the choice to bypass. Its backlog falls to zero with
 // each sync, so it would otherwise change its way all the time.

@@ -51,6 +51,10 @@
 // On a slow disk, up to three groups are in flight. They become durable in
 // their order, whichever the disk completes first.
 //
+// While writes wait for the disk's bandwidth, groups are compressed, if [Options.MayCompress] allows
+// it. Compressed batches are left out, and so are for a while the logs whose bytes have not shrunk.
+// The better groups shrink, the more bytes a log needs to bypass.
+//
 // Files are filled one after the other. A file is reused when all bytes that it has are also synced
 // in the logs' own files. Old groups are overwritten with zeros, so that a deleted record does not stay
 // readable: after half a minute with little traffic, and after ten minutes at the latest.

@@ -148,6 +148,10 @@ func (l *Log) eraseFile(f *file, upTo uint64) error {
 	var handle vfs.File // of its own: see handles
 	for l.erasing.Err() == nil {
 		l.mu.Lock()
+		// A group gives a part of its place back when it is compressed, and old records may be there.
+		for l.mu.compression.isRunning {
+			l.mu.ended.Wait()
+		}
 		from, to := max(f.erasableFrom(upTo), f.dirtyEnd-zeroWriteBytes), f.dirtyEnd
 		isReuseDurable, writesBefore := f.previousNumber < l.mu.lowestFile, l.mu.writesBegun
 		if from < to && isReuseDurable && handle != nil {

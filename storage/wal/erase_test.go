@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/storage/wal/waltest"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -134,19 +135,24 @@ func TestZerosDoNotLandOnANewRecord(t *testing.T) {
 // The power fails during every write. Replay must then return each acknowledged record that is not
 // synced elsewhere, and none that a void has cancelled. Nothing may look like corruption.
 func TestAPowerLossDuringErasureChangesNoRecovery(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range uint64(12) {
 		synctest.Test(t, func(t *testing.T) {
 			fs, random := testFS(t), rand.New(rand.NewPCG(seed, 0))
 			var durable, added, synced, voided atomic.Int64 // numbers of records, from 1
 			var crashing sync.Mutex
 			crashes := rand.New(rand.NewPCG(seed, 1))
-			l := New(Options{Dir: "/d", DirectoryID: testDirectoryID, MaxBytes: 512 << 10, MinFileBytes: 160 << 10, FS: vfs.Inject(fs, func(op vfs.Op, _ string) error {
+			compresses := seed >= 8
+			var hasCompressed atomic.Bool
+			l := New(compressing(Options{Dir: "/d", DirectoryID: testDirectoryID, MaxBytes: 512 << 10, MinFileBytes: 160 << 10, FS: vfs.Inject(fs, func(op vfs.Op, _ string) error {
 				if op != vfs.OpSync {
 					return nil
 				}
 				crashing.Lock()
 				acknowledged, cancelled, after, delay := durable.Load(), voided.Load(), fs.Crash(crashes), time.Duration(crashes.IntN(3))*100*time.Millisecond
 				crashing.Unlock()
+				if compresses && !hasCompressed.Load() && waltest.HasCompressedGroup(after, "/d") {
+					hasCompressed.Store(true)
+				}
 				got := map[int64]bool{}
 				err := Replay(after, "/d", testDirectoryID, func(entries []Entry) error {
 					for _, e := range entries {
@@ -166,7 +172,7 @@ func TestAPowerLossDuringErasureChangesNoRecovery(t *testing.T) {
 				}
 				time.Sleep(delay) // so that records come during the erasure
 				return nil
-			})})
+			})}, compresses))
 			defer l.Close()
 			var c *Client
 			var syncing sync.Mutex
@@ -191,6 +197,9 @@ func TestAPowerLossDuringErasureChangesNoRecovery(t *testing.T) {
 			}
 			if time.Sleep(30 * time.Second); isOnDisk(t, fs, "secret") {
 				t.Errorf("seed %d: records are left after 30 s without traffic", seed)
+			}
+			if compresses && (!hasCompressed.Load() || waltest.HasCompressedGroup(fs, "/d")) {
+				t.Errorf("seed %d: want compressed groups during the run, and none at its end", seed)
 			}
 		})
 	}

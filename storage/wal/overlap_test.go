@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/storage/wal/waltest"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -28,12 +29,12 @@ type reorderingDisk struct {
 	inFlight []chan error
 }
 
-func newReorderingDisk(t *testing.T) *reorderingDisk {
+func newReorderingDisk(t *testing.T, compresses bool) *reorderingDisk {
 	d := &reorderingDisk{files: testFS(t), durable: newDurableWaiter()}
 	o := testOptions(vfs.Inject(d.files, d.hold))
 	o.MaxBytes, o.MinFileBytes = 1<<20, 32<<10
 	o.MayGrow = func(int64) bool { return false }
-	d.log = New(o)
+	d.log = New(compressing(o, compresses))
 	addFile(t, d.log)
 	addFile(t, d.log)
 	d.client, d.holds = mustClient(t, d.log, partition0, d.durable), true
@@ -76,9 +77,9 @@ func (d *reorderingDisk) complete(i int, err error) {
 // durable entries without a gap, and nothing that counts as damage.
 func TestOverlappingWrites(t *testing.T) {
 	most := 0
-	for seed := range uint64(40) {
+	for seed := range uint64(80) {
 		synctest.Test(t, func(t *testing.T) {
-			d, random := newReorderingDisk(t), rand.New(rand.NewPCG(seed, 0))
+			d, random := newReorderingDisk(t, seed%2 == 1), rand.New(rand.NewPCG(seed, 0))
 			synced := 0
 			for range 100 {
 				switch n := random.IntN(100); {
@@ -97,6 +98,9 @@ func TestOverlappingWrites(t *testing.T) {
 				if err := checkPowerCut(d.files.Crash(random), synced, int(d.durable.end)); err != nil {
 					t.Fatalf("seed %d: broken: %v", seed, err)
 				}
+			}
+			if got := waltest.HasCompressedGroup(d.files, "/d"); got != (seed%2 == 1) {
+				t.Errorf("seed %d: has compressed groups: %t, want them with odd seeds", seed, got)
 			}
 		})
 	}
@@ -143,7 +147,7 @@ func checkPowerCut(fs vfs.FS, synced, durable int) error {
 func TestDamageIsFoundInAllButTheLastWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const groups, groupsPerFile = 14, 8
-		d := newReorderingDisk(t)
+		d := newReorderingDisk(t, false)
 		for i := range groups {
 			if d.add(1); i < groups-maxInFlight {
 				d.complete(0, nil)
@@ -172,7 +176,7 @@ func TestDamageIsFoundInAllButTheLastWrites(t *testing.T) {
 func TestDamageThatHidesAFileIsFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reused, second = "/d/" + fileNamePrefix + "1", "/d/" + fileNamePrefix + "2"
-		d := newReorderingDisk(t)
+		d := newReorderingDisk(t, false)
 		write := func(groups int) {
 			for range groups {
 				d.add(1)

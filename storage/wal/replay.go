@@ -17,11 +17,15 @@ type numberedFile struct {
 	number uint64
 }
 
+// maxReplayBytes is the size of the entries that Replay collects for one call of apply. A file may
+// have many times its size in compressed entries.
+const maxReplayBytes = 32 << 20
+
 // Replay calls apply with the bytes that the logs' own files may lack. It reads the files of the
 // write-ahead log at the path dir, and ignores those that were written for a log directory with
 // another id. Replay leaves out entries that a void cancels, and files whose entries were all
-// synced in the logs' own files. It calls apply once for each of the remaining files, with the
-// entries in the order in which they were added. The entries are valid only during the call. The
+// synced in the logs' own files. It calls apply at least once for each of the remaining files, with
+// the entries in the order in which they were added. The entries are valid only during the call. The
 // write-ahead log must not be open. Replay changes no files.
 func Replay(fsys vfs.FS, dir string, directoryID wire.UUID, apply func([]Entry) error) error {
 	files, err := listFilesToReplay(fsys, dir, directoryID)
@@ -32,17 +36,19 @@ func Replay(fsys vfs.FS, dir string, directoryID wire.UUID, apply func([]Entry) 
 	// second time they are in the page cache.
 	//
 	// The variable `at` is the index of the current entry, counted over the entries of all files.
+	// A compressed entry counts as one, since it has no void.
 	voids, at := voidTable{}, 0
 	var buf []byte
 	for _, f := range files {
 		if buf, err = readFile(fsys, f.name, buf, maxFileSize); err != nil {
 			return err
 		}
-		err := eachEntry(buf, f.name, directoryID, func(e Entry) {
+		err := eachEntry(buf, f.name, directoryID, func(e Entry) error {
 			if e.Void {
 				voids.add(e, at)
 			}
 			at++
+			return nil
 		})
 		if err != nil {
 			return err
@@ -50,20 +56,38 @@ func Replay(fsys vfs.FS, dir string, directoryID wire.UUID, apply func([]Entry) 
 	}
 	at = 0
 	var entries []Entry
+	heldBytes := 0
+	flush := func() error {
+		err := apply(entries)
+		clear(entries)
+		entries, heldBytes = entries[:0], 0
+		return err
+	}
 	for _, f := range files {
 		if buf, err = readFile(fsys, f.name, buf, maxFileSize); err != nil {
 			return err
 		}
-		clear(entries)
-		entries = entries[:0]
-		err := eachEntry(buf, f.name, directoryID, func(e Entry) {
-			if !e.Void && !voids.cancels(e, at) {
-				entries = append(entries, e)
+		err := eachEntry(buf, f.name, directoryID, func(e Entry) (err error) {
+			inner := []Entry{e}
+			if e.isCompressed {
+				if inner, err = decompress(e.Bytes); err != nil {
+					return fmt.Errorf("%s: a compressed entry cannot be read, though the checksum is right: %w", f.name, err)
+				}
+			}
+			for _, e := range inner {
+				heldBytes += writeHeadSize + len(e.Bytes)
+				if !e.Void && !voids.cancels(e, at) {
+					entries = append(entries, e)
+				}
 			}
 			at++
+			if heldBytes > maxReplayBytes {
+				return flush()
+			}
+			return nil
 		})
 		if err == nil {
-			err = apply(entries)
+			err = flush()
 		}
 		if err != nil {
 			return err
@@ -132,14 +156,16 @@ func listFilesToReplay(fsys vfs.FS, dir string, directoryID wire.UUID) ([]number
 }
 
 // eachEntry calls f with each entry of a file.
-func eachEntry(b []byte, name string, directoryID wire.UUID, f func(Entry)) error {
+func eachEntry(b []byte, name string, directoryID wire.UUID, f func(Entry) error) error {
 	return eachGroup(b, directoryID, func(h format.WALHeader, b []byte) error {
 		for range h.Entries {
 			e, rest, ok := nextEntry(b)
 			if !ok {
 				return fmt.Errorf("%s: the header of group %d says %d entries, but not all can be read, though the checksum is right", name, h.Index, h.Entries)
 			}
-			f(e)
+			if err := f(e); err != nil {
+				return err
+			}
 			b = rest
 		}
 		return nil

@@ -45,6 +45,11 @@ type Options struct {
 	SyncLogs func([]wire.TopicIDPartition)
 	// MayGrow reports whether the disk can spare a further file of this size. It may be nil.
 	MayGrow func(bytes int64) bool
+	// MayCompress reports whether groups may have compressed entries, which older releases cannot
+	// read. nil: they may not.
+	MayCompress func() bool
+	// CompressesAlways is for tests, whose disks are never the limit, and whose groups are small.
+	CompressesAlways bool
 	// OnFault is called once, when a write or the sync of a new file has failed. It may be nil.
 	OnFault func(error)
 }
@@ -69,6 +74,8 @@ type Log struct {
 	creatingVoidFile sync.Mutex
 	// mayBeSaturated is false if mu.saturatedUntil has passed. It spares appends the lock.
 	mayBeSaturated atomic.Bool
+	// isDiskLimit is what mu.disk.isLimit returned after the last write.
+	isDiskLimit atomic.Bool
 	// No other lock is taken while mu is locked.
 	mu struct {
 		sync.Mutex
@@ -95,11 +102,12 @@ type Log struct {
 		preparing       bool     // a goroutine runs makeFileAvailable
 		hasRefusedAdd   bool     // since a file was last made available, an Add was refused
 		// retryAt is when makeFileAvailable may run again after it has failed.
-		retryAt    time.Time
-		closed     bool
-		fault      error
-		groupLimit int // maximum size of a group
-		erasure    erasure
+		retryAt     time.Time
+		closed      bool
+		fault       error
+		groupLimit  int // maximum size of a group
+		erasure     erasure
+		compression compression
 
 		disk           diskModel
 		backlog        int64     // of all clients
@@ -117,6 +125,8 @@ type file struct {
 	size    int64 // without the last block, which is kept for a trailer (beginFileLocked)
 	// used is the number of bytes of the groups that were written, or are being written.
 	used int64
+	// plainBytes is the size of these groups before compression.
+	plainBytes int64
 	// number is 1 for the first file that the log began to fill, 2 for the second one, and so on. A
 	// file that is reused gets a new number.
 	number uint64
@@ -135,6 +145,7 @@ type group struct {
 	used     int
 	entries  int
 	lastAdds []lastAdd
+	runs     []run
 	waiting  []chan error // get the result of the write
 	// beginsFile says that the group goes into a free file if there is one, though the last file has room.
 	beginsFile bool
@@ -146,6 +157,7 @@ type lastAdd struct {
 	end        wire.Offset
 	generation uint64
 	bytes      int64 // of all its Adds in the group
+	runNumber  int   // of the last run with one of them, from 1; 0: there is none
 }
 
 // New returns a new write-ahead log, which has no files yet. It creates files when they are
@@ -163,6 +175,7 @@ func New(o Options) *Log {
 	l.mu.staging = &group{}
 	l.mu.groupLimit = int(min(maxGroupBytes, l.options.MaxFileBytes))
 	l.mu.disk = unmeasuredDisk
+	l.mu.compression.ratio = 1
 	l.mu.idleWriters = 1
 	l.running.Go(l.runWriter)
 	return l

@@ -466,6 +466,9 @@ func FuzzReplay(f *testing.F) {
 	h.Seal(g.buf, testDirectoryID)
 	f.Add(g.buf[:4096], true)
 	f.Add(g.buf[:100], false)
+	compressed := appendCompressed(make([]byte, headerSize), g.buf[headerSize:g.used-voidSize])
+	compressed[15] = 1
+	f.Add(compressed, true)
 	f.Fuzz(func(t *testing.T, b []byte, fixChecksum bool) {
 		if fixChecksum && len(b) >= headerSize {
 			// Give b a valid header, so that Replay also parses the entries.
@@ -491,7 +494,7 @@ func FuzzReplay(f *testing.F) {
 			}
 			return nil
 		})
-		if total > len(b) {
+		if total > len(b)+maxRunBytes*bytes.Count(b, []byte{entryCompressed}) {
 			t.Fatalf("Replay returned %d bytes from a file of %d", total, len(b))
 		}
 	})

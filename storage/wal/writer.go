@@ -76,6 +76,7 @@ func (l *Log) writeGroupLocked() {
 	}
 	turn := l.mu.writesBegun
 	l.mu.writesBegun++
+	l.wakeWriterLocked() // for what was staged while the group was compressed
 	if err == nil {
 		err = l.measureWriteLocked(g, &p)
 	}
@@ -106,6 +107,7 @@ func (l *Log) measureWriteLocked(g *group, p *place) error {
 	l.mu.Lock()
 	l.mu.bytesInFlight -= int64(g.used)
 	l.mu.disk = l.mu.disk.after(s)
+	l.isDiskLimit.Store(l.mu.disk.isLimit(s.begun))
 	return err
 }
 
@@ -125,9 +127,12 @@ func (l *Log) beginWriteLocked() (g *group, p place, err error) {
 	}
 	l.mu.staging, l.mu.lastEntries = l.takeGroupLocked(), g.entries
 	if l.fitsLastFileLocked(g) {
-		return g, l.placeLocked(g), nil
+		p = l.placeLocked(g)
+		l.compressLocked(g, &p)
+		return g, p, nil
 	}
 	p, trailer := l.beginFileLocked(g)
+	l.compressLocked(g, &p)
 	if trailer.file != nil {
 		l.mu.Unlock()
 		err = trailer.write(vfs.AlignedBytes(blockSize), l.options.DirectoryID)
@@ -174,11 +179,15 @@ type place struct {
 }
 
 func (l *Log) fitsLastFileLocked(g *group) bool {
-	if g.beginsFile && l.freeFileLocked(g.used) >= 0 {
+	if len(l.mu.files) == 0 {
 		return false
 	}
-	i := len(l.mu.files) - 1
-	return i >= 0 && l.mu.files[i].used+int64(roundUp(g.used)) <= l.mu.files[i].size
+	last := l.mu.files[len(l.mu.files)-1]
+	prefersFreeFile := g.beginsFile || last.plainBytes > maxExpansion*last.size
+	if prefersFreeFile && l.freeFileLocked(g.used) >= 0 {
+		return false
+	}
+	return last.used+int64(roundUp(g.used)) <= last.size
 }
 
 // beginFileLocked makes a free file with room for g the last one, and places g in it.
@@ -200,6 +209,7 @@ func (l *Log) beginFileLocked(g *group) (p, trailer place) {
 	l.mu.filesBegun++
 	f.noteReuse()
 	f.number, f.used, f.groups, f.adds = l.mu.filesBegun, 0, 0, map[*Client]uint64{}
+	f.plainBytes = 0
 	l.mu.files = append(l.mu.files, f)
 	l.reclaimLocked()
 	l.requestFileLocked()
@@ -252,6 +262,7 @@ func (l *Log) notify(g *group, err error) {
 	clear(g.waiting)
 	g.used, g.entries, g.lastAdds, g.waiting = 0, 0, g.lastAdds[:0], g.waiting[:0]
 	g.beginsFile = false
+	g.runs = g.runs[:0]
 	if len(g.buf) > maxSpareBytes {
 		g.buf = nil
 	}

@@ -337,6 +337,7 @@ func (d *Directories) diskOptions(dir string, directories int) disk.Options {
 		RetentionInterval:  d.opts.Storage.RetentionCheckInterval,
 		ProducersInterval:  d.opts.Storage.ProducerCheckInterval,
 		WALBytes:           d.opts.Storage.WALBytes,
+		MayCompressWAL:     func() bool { return d.opts.Metadata.Image().IsOpen(metadata.GateCompressedWAL) },
 		OpenFiles:          logFileLimit(directories),
 	}
 }

@@ -719,6 +719,10 @@ func simulateData(t *testing.T, root string, seed uint64) {
 	if d.awaitNoProblem(time.Minute, "all nodes join", d.clusterProblem) {
 		d.runClients()
 	}
+	// With the other seeds, few or no records may go through a write-ahead log that may be compressed.
+	if !d.nodes[0].disk.lacksWAL && !d.replicatedAtFirst && !d.finalizes && !d.hasCompressedWAL() {
+		d.addFailure("no write-ahead log had a compressed group, want the faults to meet some")
+	}
 	for _, x := range d.nodes {
 		x.detach()
 	}

@@ -3,6 +3,7 @@ package simnodes
 import (
 	"maps"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,7 +12,9 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/tests/support/simulated"
 	"github.com/kraftgo/kraftgo/storage"
 	"github.com/kraftgo/kraftgo/storage/disk"
+	"github.com/kraftgo/kraftgo/storage/format"
 	"github.com/kraftgo/kraftgo/storage/vfs"
+	"github.com/kraftgo/kraftgo/storage/wal/waltest"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -22,6 +25,8 @@ type simDisk struct {
 	onDamage func(*simProcess, wire.TopicIDPartition, disk.Damage) // is called when the broker reports damage
 	// The writes of the write-ahead log cannot be delayed. So only without it, all syncs can be slow.
 	lacksWAL bool
+	// hasCompressed says that a write-ahead log on this disk has had a compressed group.
+	hasCompressed atomic.Bool
 	// stampLag is the duration by which the time of the logs is behind, while a run writes its past.
 	stampLag atomic.Int64
 
@@ -38,6 +43,10 @@ func (d *simDisk) prepareStart(x *simNode, n *simProcess, h *hooks.Hooks) {
 	h.MeasureRoom = mount.Measure
 	h.TuneDisk = func(o *disk.Options) {
 		o.FS = mount.LogDirectory(o.Dir)
+		// A simulated write takes no time, so the disk is never the limit. One node stays as it is.
+		if x.number != 2 {
+			o.FS, o.CompressesWALAlways = d.watchCompression(o.FS, o.Dir), true
+		}
 		o.BootID = d.BootID
 		agreedTime := o.AgreedTime
 		o.AgreedTime = func() (time.Time, bool) {
@@ -67,6 +76,17 @@ func (d *simDisk) prepareStart(x *simNode, n *simProcess, h *hooks.Hooks) {
 			o.WALBytes = 0
 		}
 	}
+}
+
+// watchCompression returns a file system that sets hasCompressed.
+func (d *simDisk) watchCompression(files vfs.FS, dir string) vfs.FS {
+	return vfs.Inject(files, func(op vfs.Op, name string) error {
+		isWALSync := op == vfs.OpSync && strings.HasPrefix(filepath.Base(name), format.WALPrefix)
+		if isWALSync && !d.hasCompressed.Load() && waltest.HasCompressedGroup(d.CurrentFiles(), dir) {
+			d.hasCompressed.Store(true)
+		}
+		return nil
+	})
 }
 
 // startMaintenance is the step of a start that begins the periodic work of the log directories.

@@ -26,7 +26,8 @@
 //   - A stopped node gets a "flipped bit" in a file of its metadata or its identity, in TestSimulatedMetadata
 //     and in the histories. It must refuse that file by its name, or run with the metadata of the others.
 //   - The write-ahead log is never delayed, so some seeds have none ("no WAL"). Its writes can
-//     overtake each other, and the fault "power" tears one of them.
+//     overtake each other, and the fault "power" tears one of them. All nodes but one compress
+//     each group that shrinks, but not before the finalize.
 //
 // # Features
 //

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -124,6 +125,11 @@ func (d *dataSimulation) lowerLevel() {
 	}
 }
 
+// hasCompressedWAL reports whether any node has compressed a group of a write-ahead log.
+func (s *simulation) hasCompressedWAL() bool {
+	return slices.ContainsFunc(s.nodes, func(x *simNode) bool { return x.disk.hasCompressed.Load() })
+}
+
 // finalize raises the level at some time during the faults, or when ctx ends.
 func (d *dataSimulation) finalize(ctx context.Context) {
 	select {
@@ -136,6 +142,9 @@ func (d *dataSimulation) finalize(ctx context.Context) {
 		return
 	}
 	defer c.Close()
+	if d.hasCompressedWAL() {
+		d.addFailure("a write-ahead log was compressed before the finalize, so its node could not roll back")
+	}
 	d.note("operator: finalize")
 	d.awaitNoProblem(20*time.Minute, "the upgrade is finalized", func() string {
 		ctx, cancel := contextFor(operatorTimeout)
