@@ -139,7 +139,7 @@ func (l *Log) eraseFiles(upTo uint64) bool {
 
 var (
 	errReuseNotDurable = errors.New("no durable group says yet that the file is reused")
-	zeros              = sync.OnceValue(func() []byte { return vfs.AlignedBytes(zeroWriteBytes) })
+	zeros              = sync.OnceValue(func() []byte { return vfs.AlignedBytes(urgentZeroWriteBytes) })
 )
 
 // eraseFile is eraseFiles for one file. It works from the end towards the start, in small writes, so

@@ -28,6 +28,10 @@ const fileNamePrefix = format.WALPrefix
 // took 5 ms in place of 0.2 ms.
 const zeroWriteBytes = 128 << 10
 
+// urgentZeroWriteBytes takes its place while the disk is the limit, and the file is urgent. Each write
+// then waits in the disk's queue, and a file of small writes would take many seconds.
+const urgentZeroWriteBytes = 1 << 20
+
 // zeroPauseFactor is how long to pause after each write to a new file, as a multiple of the time
 // that the write took. Other writes can use the disk during the pause. There is enough time for
 // pauses, because the write-ahead log creates the new file when it begins to fill its last free
@@ -66,11 +70,11 @@ func (l *Log) reclaimLocked() {
 	}
 }
 
-// requestFileLocked starts makeFileAvailable if there is no free file, or if more than half of the
+// requestFileLocked starts makeFileAvailable if there is no spare file, or if more than half of the
 // allowed bytes are in use. It does nothing if makeFileAvailable is running, or has failed in the
 // last second.
 func (l *Log) requestFileLocked() {
-	if l.mu.preparing || l.mu.closed || len(l.mu.free) > 0 && l.usedLocked() <= l.options.MaxBytes/2 {
+	if l.mu.preparing || l.mu.closed || l.hasSpareFileLocked() && l.usedLocked() <= l.options.MaxBytes/2 {
 		return
 	}
 	if !l.mu.retryAt.IsZero() && time.Now().Before(l.mu.retryAt) {
@@ -78,6 +82,13 @@ func (l *Log) requestFileLocked() {
 	}
 	l.mu.preparing = true
 	l.running.Go(l.makeFileAvailable)
+}
+
+// hasSpareFileLocked reports whether a file is free. After an Add was refused, the small first files
+// do not count. A group needs room for its size before compression, so it may not fit into them,
+// while the groups that do fit take long to use them up.
+func (l *Log) hasSpareFileLocked() bool {
+	return slices.ContainsFunc(l.mu.free, func(f *file) bool { return !l.mu.hasRefusedAdd || f.size >= l.options.MaxFileBytes })
 }
 
 // usedLocked returns the number of bytes of the files in use.
@@ -103,7 +114,7 @@ func (l *Log) makeFileAvailable() {
 	var err error
 	size := min(max(l.mu.bytes, l.options.MinFileBytes), l.options.MaxFileBytes, l.options.MaxBytes-l.mu.bytes) &^ (blockSize - 1)
 	mayGrow := l.options.MayGrow == nil || l.options.MayGrow(size)
-	if len(l.mu.free) == 0 && mayGrow && size >= l.options.MinFileBytes && !l.mu.closed {
+	if !l.hasSpareFileLocked() && mayGrow && size >= l.options.MinFileBytes && !l.mu.closed {
 		l.mu.Unlock()
 		err = l.createFile(size, true)
 		l.mu.Lock()
@@ -222,16 +233,19 @@ func (l *Log) createFile(size int64, background bool) error {
 	l.mu.filesMade++
 	name := l.options.Dir + "/" + fileNamePrefix + strconv.Itoa(l.mu.filesMade)
 	l.mu.Unlock()
-	first, fatal, err := createZeroed(l.options.FS, name, size+blockSize, func(written int64, took time.Duration) error {
+	first, fatal, err := createZeroed(l.options.FS, name, size+blockSize, func(written int64, took time.Duration) (int64, error) {
+		next := int64(zeroWriteBytes)
 		if background && !l.mustNotPause(written, size) {
 			time.Sleep(min(zeroPauseFactor*took, maxZeroPause))
+		} else if l.isDiskLimit.Load() {
+			next = urgentZeroWriteBytes
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.mu.closed {
-			return ErrClosed
+			return 0, ErrClosed
 		}
-		return nil
+		return next, nil
 	})
 	f := handles{first}
 	for i := 1; i < len(f) && err == nil; i++ {
@@ -305,9 +319,9 @@ func (l *Log) mustNotPause(written, size int64) bool {
 }
 
 // createZeroed creates a file of zeros. After each write it calls the function `between` with the
-// number of bytes that are written so far, and the time that the write took. If that function
-// returns an error, createZeroed stops. The result fatal means that the sync failed.
-func createZeroed(fsys vfs.FS, name string, size int64, between func(written int64, took time.Duration) error) (f vfs.File, fatal bool, err error) {
+// number of bytes that are written so far, and the time that the write took. That function returns
+// the size of the next write, or an error, at which createZeroed stops. The result fatal means that the sync failed.
+func createZeroed(fsys vfs.FS, name string, size int64, between func(written int64, took time.Duration) (int64, error)) (f vfs.File, fatal bool, err error) {
 	if f, err = fsys.Create(name); err != nil {
 		return nil, false, err
 	}
@@ -317,11 +331,11 @@ func createZeroed(fsys vfs.FS, name string, size int64, between func(written int
 	if f, err = fsys.OpenDirect(name); err != nil {
 		return nil, false, err
 	}
-	zeros := zeros()
-	for at := int64(0); at < size && err == nil; at += int64(len(zeros)) {
-		begun := time.Now()
-		if _, err = f.WriteAt(zeros[:min(int64(len(zeros)), size-at)], at); err == nil {
-			err = between(min(at+int64(len(zeros)), size), time.Since(begun))
+	for at, next := int64(0), int64(zeroWriteBytes); at < size && err == nil; {
+		begun, n := time.Now(), min(next, size-at)
+		if _, err = f.WriteAt(zeros()[:n], at); err == nil {
+			at += n
+			next, err = between(at, time.Since(begun))
 		}
 	}
 	if err == nil {

@@ -529,3 +529,41 @@ func testStagedBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestASmallFreeFileDoesNotKeepALargeOneFromBeingCreated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(Options{FS: testFS(t), Dir: "/d", MinFileBytes: 16 << 10, MaxFileBytes: 64 << 10})
+		defer l.Close()
+		for range 4 {
+			addFile(t, l)
+		}
+		c, large := mustClient(t, l, partition0, newDurableWaiter()), make([]byte, 40<<10)
+		if c.Add(0, 0, large, 1, 0) {
+			t.Fatal("an entry that fits into no file was added")
+		}
+		synctest.Wait()
+		if !c.Add(0, 0, large, 1, 0) {
+			t.Errorf("the entry was refused again: %s", describeFiles(l))
+		}
+	})
+}
+
+func TestAnUrgentFileTakesFewWritesWhileTheDiskIsTheLimit(t *testing.T) {
+	const fileBytes = 4 << 20
+	for _, isLimit := range []bool{false, true} {
+		writes := 0
+		l := New(Options{Dir: "/d", MinFileBytes: fileBytes, FS: vfs.Inject(testFS(t), func(op vfs.Op, _ string) error {
+			if op == vfs.OpWrite {
+				writes++
+			}
+			return nil
+		})})
+		defer l.Close()
+		l.isDiskLimit.Store(isLimit)
+		addFile(t, l)
+		content, err := readFile(l.options.FS, "/d/"+fileNamePrefix+"1", nil, maxFileSize)
+		if hasFewWrites := writes < fileBytes/zeroWriteBytes/4; hasFewWrites != isLimit || len(content) != fileBytes+blockSize {
+			t.Errorf("the disk is the limit: %t; %d writes have made a file of %d bytes (%v)", isLimit, writes, len(content), err)
+		}
+	}
+}
