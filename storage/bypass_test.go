@@ -58,3 +58,44 @@ func TestALogBypassesOnlyIfItsSyncsAreQuicker(t *testing.T) {
 		})
 	}
 }
+
+// Each write of the write-ahead log takes 10 ms, and syncs of the segment take longer.
+func TestWritebackPortionsGrowWhileTheDiskIsTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.Inject(testFS(t), func(op vfs.Op, name string) error {
+			if op == vfs.OpSync && strings.HasSuffix(name, ".log") {
+				<-time.After(30 * time.Millisecond)
+			} else if op == vfs.OpSync {
+				<-time.After(10 * time.Millisecond)
+			}
+			return nil
+		})
+		c := testConfig(fs, &testCheckpointStore{})
+		c.WAL = wal.New(wal.Options{FS: fs, Dir: "/data", MinFileBytes: 32 << 20})
+		defer c.WAL.Close()
+		durable := make(chan struct{}, 1)
+		c.Schedule, c.OnDurable = nil, func(wire.Offset) { durable <- struct{}{} }
+		l, _, err := Open(c, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Abandon()
+		isDue := func(bytes int64) bool {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.wal.lastWriteback = time.Time{}
+			return l.wal.isWritebackDueLocked(bytes)
+		}
+		if !isDue(100 << 10) {
+			t.Error("100 KiB are no portion on an idle disk, want one")
+		}
+		for range 120 {
+			mustAppend(t, l, testBatch{valueBytes: 200 << 10})
+			<-durable
+			synctest.Wait()
+		}
+		if isDue(100<<10) || !isDue(largeWritebackBytes) {
+			t.Errorf("on a saturated disk, 100 KiB are a portion: %t, and 256 KiB: %t; want only the second", isDue(100<<10), isDue(largeWritebackBytes))
+		}
+	})
+}

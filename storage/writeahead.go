@@ -144,11 +144,17 @@ const (
 	minWritebackBytes   = 32 << 10
 	largeWritebackBytes = 256 << 10
 	writebackInterval   = 10 * time.Millisecond // between portions smaller than largeWritebackBytes
+	// While the disk is the limit, records wait for it anyway, and its I/Os are scarce. So the
+	// smallest portion is then this many times as large.
+	limitedWritebackFactor = 4
 )
 
 // isWritebackDueLocked reports whether startWriteback should run. The parameter bytes is the number
 // of bytes that were appended since startWriteback last ran.
 func (a *walWriter) isWritebackDueLocked(bytes int64) bool {
+	if a.client.IsDiskLimit() {
+		return bytes >= limitedWritebackFactor*a.minWriteback
+	}
 	return bytes >= largeWritebackBytes || bytes >= a.minWriteback && a.log.config.Now().Sub(a.lastWriteback) >= writebackInterval
 }
 
