@@ -70,6 +70,24 @@ func (b *broker) cpu() (sum float64, err error) {
 	return sum, err
 }
 
+// compilerThread matches the stat file of a JVM's compiler. Linux cuts the name of a thread at 15 bytes.
+var compilerThread = regexp.MustCompile(`\(C[12] CompilerThre\)`)
+
+// compilerCPU returns the CPU seconds that the compilers of the broker's JVMs have used.
+func (b *broker) compilerCPU() (sum float64) {
+	for _, pid := range b.pids {
+		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // it fails only for a bad pattern
+		for _, file := range files {
+			stat, _ := os.ReadFile(file) // a thread may have ended meanwhile
+			if compilerThread.Match(stat) {
+				used, _ := cpuInStat(stat)
+				sum += used
+			}
+		}
+	}
+	return sum
+}
+
 // resident returns the memory of all processes of the broker in bytes, as proportional set size.
 func (b *broker) resident() (int64, error) { return b.memory("Pss") }
 
@@ -270,11 +288,16 @@ const ticksPerSecond = 100 // in a second of CPU time: USER_HZ, which is fixed o
 // cpuOf returns the CPU seconds that a process has used, including the time that the kernel worked
 // for it.
 func cpuOf(pid int) (float64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, err
 	}
-	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+2:]))
+	return cpuInStat(stat)
+}
+
+// cpuInStat returns the CPU seconds in the stat file of a process or a thread.
+func cpuInStat(stat []byte) (float64, error) {
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+2:]))
 	user, err1 := strconv.ParseFloat(fields[11], 64)
 	system, err2 := strconv.ParseFloat(fields[12], 64)
 	return (user + system) / ticksPerSecond, errors.Join(err1, err2)

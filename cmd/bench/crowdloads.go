@@ -281,9 +281,10 @@ func commitsCommand(args []string) error {
 // The latencies are those of the writers, and the bytes those of the reader.
 func catchUpCommand(args []string) error {
 	c := newCrowd("catch-up", 20)
-	if err := c.setUp(args); err != nil {
+	if err := c.Parse(args); err != nil {
 		return err
 	}
+	// The topic exists, and -partitions is that of the writers' topic.
 	request := prepareFetch(c.topic, 0)
 	if err := c.setUp(append(args, "-topic", c.topic+"-beside")); err != nil {
 		return err

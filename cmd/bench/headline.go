@@ -22,7 +22,7 @@ On every side, a load is repeated up to twice if the host of a virtual machine t
 Brokers have their default settings, so kraftgo syncs before it acknowledges, and Kafka does not. With log.durability=replicated, kraftgo does not either.
 cluster/tests/e2e/peer starts Kafka with a heap of 1 GB,
 group.initial.rebalance.delay.ms=0, and as many replicas of internal topics as there are brokers. Topics with three replicas have min.insync.replicas=2.
-The sides take turns, and those that wait are idle. Before a load is measured, Kafka runs it until its speed is level, and kraftgo runs it once.
+The sides take turns, and those that wait are idle. Before a load is measured, Kafka runs it until its compilers take under a twentieth of its CPU time, and kraftgo runs it once.
 Kafka's topics are deleted after each run (file.delete.delay.ms=100). kraftgo frees space slowly, so it gets new nodes for each load instead.
 Full batches are those of franz-go: 64 KiB, a linger of 5 ms, no compression, six partitions. For latency and transactions it has no linger.
 Three brokers reach each other through a relay that delays their bytes by the round trip of the row. Clients have no delay.
@@ -36,10 +36,11 @@ type headline struct {
 	pairs, runs int
 	scale       float64
 	smallHeap   string
+	loads       string // a part of their names; "": all
 	ballast     *ballast
 	table       headlineTable
 	stolen      []float64  // measurement.Stolen of all measured loads
-	repeated    [sides]int // disturbed runs, with those of the warm-up
+	repeated    [sides]int // disturbed runs
 }
 
 // headlineCommand measures all figures of the README, and prints one table.
@@ -51,9 +52,10 @@ func headlineCommand(args []string) (err error) {
 	flags.StringVar(&h.script, "peer", "cluster/tests/e2e/peer", "path of the script that runs Apache Kafka")
 	flags.IntVar(&h.pairs, "pairs", 3, "how often each side runs each load")
 	flags.IntVar(&h.runs, "runs", 5, "how many brokers are killed on each side")
-	flags.Float64Var(&h.scale, "scale", 1, "length of the loads and of their warm-up")
+	flags.Float64Var(&h.scale, "scale", 1, "length of the loads")
 	flags.StringVar(&h.smallHeap, "heap", "256m", "the smallest heap with which Kafka bears the idle partitions, in steps of 64m")
 	only := flags.String("only", "idle,failover,transactions,one,three", "the parts to run, with commas between them")
+	flags.StringVar(&h.loads, "loads", "", "run only those loads of the part 'one' whose names have this text")
 	fillMemory := flags.Bool("ballast", true, "fill free memory with the pages of a file before each run with full batches, so that no broker pays for fresh memory")
 	flags.Usage = func() {
 		fmt.Fprint(flags.Output(), headlineMethod, "\n")

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestTheHeadlineTableHasMediansRangesAndSettings(t *testing.T) {
@@ -22,16 +21,6 @@ func TestTheHeadlineTableHasMediansRangesAndSettings(t *testing.T) {
 		"| rate | | | 3 with `b=2` |\n"
 	if got := table.markdown(); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
-	}
-}
-
-func TestAWarmUpOutlastsAShortPlateau(t *testing.T) {
-	w := warmth{window: 20 * time.Second}
-	speeds := []float64{5, 8, 8, 20, 30, 31, 29}
-	for i, speed := range speeds {
-		if got, want := w.isLevelAfter(speed, 10*time.Second), i == len(speeds)-1; got != want {
-			t.Errorf("after run %d, the speed counts as level: %t, want %t", i+1, got, want)
-		}
 	}
 }
 

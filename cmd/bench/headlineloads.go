@@ -4,7 +4,9 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 )
 
 // headlineLoad is a load of the headline table.
@@ -15,7 +17,6 @@ type headlineLoad struct {
 	// unless isBrokerTuned is set. Then Kafka was started with it, and has no run with its defaults.
 	tuning        string
 	isBrokerTuned bool
-	isPaced       bool // the client sets the rate, so the broker's CPU time shows how warm it is
 }
 
 // figure is a row of a load.
@@ -48,17 +49,18 @@ func (h *headline) oneBroker() error {
 	records := []figure{thousands("records")}
 	cpu := figure{"broker CPU, us each", func(m measurement) float64 { return m.LoadCPU / float64(m.Records) * 1e6 }}
 	bytes := figure{"MB/s", func(m measurement) float64 { return float64(m.Bytes) / m.Seconds / 1e6 }}
-	return h.measureLoads(nil, []headlineLoad{
+	loads := []headlineLoad{
 		// This load is first, since its many requests warm a JVM soonest.
 		{workload: crowd("20 writers of single records of 200 B", "writers", "20"), rows: []figure{thousands("requests"), p99Figure}, tuning: flushEach},
 		{workload: crowd("offset commits over 50 connections", "commits", "50"), rows: []figure{thousands("commits"), cpu}},
 		{workload: workload{name: "from producer to consumer, 1,000 records/s", load: []string{"e2e", "-size", "1024", "-rate", "1000", "-seconds", h.count(6)}},
-			rows: []figure{p50Figure, p99Figure}, isPaced: true},
+			rows: []figure{p50Figure, p99Figure}},
 		{workload: workload{name: "`kafka-producer-perf-test`, 1 KiB, one partition", load: million("perf-test", "1")}, rows: records},
 		{workload: workload{name: "`kafka-producer-perf-test`, 1 KiB, six partitions", load: million("perf-test", "6")}, rows: records},
 		{workload: workload{name: "1 KiB in full batches", load: million("produce", "6"), measureDisk: diskThroughput(1024, 1)}, rows: records, tuning: flushEach},
 		{workload: cold, rows: []figure{bytes}},
-	})
+	}
+	return h.measureLoads(nil, slices.DeleteFunc(loads, func(l headlineLoad) bool { return !strings.Contains(l.name, h.loads) }))
 }
 
 func (h *headline) transactions() error {

@@ -31,35 +31,22 @@ func (h *headline) measureLoads(kafkaSettings []string, loads []headlineLoad) (e
 	return nil
 }
 
-// warmth follows the speed of a JVM, which rises in steps while it compiles.
-type warmth struct {
-	window time.Duration // for so long the speed must not have risen
-	speed  float64       // after the last rise
-	since  time.Duration // time under load since then
-}
+// maxCompilerShare is the part of a warm Kafka's CPU time that its compilers may take. Its speed does
+// not show whether it is warm: that stays level for long while the compilers compete with the load.
+const maxCompilerShare = 0.05
 
-// isLevelAfter notes a run. A rise of up to a twentieth counts as noise.
-func (w *warmth) isLevelAfter(speed float64, took time.Duration) bool {
-	w.since += took
-	if speed > 1.05*w.speed {
-		w.speed, w.since = speed, 0
-	}
-	return w.since >= w.window
-}
-
+// warmKafka repeats a load until the JVMs have compiled what it needs.
 func (h *headline) warmKafka(l headlineLoad, peer *broker) error {
-	w := warmth{window: h.scaled(12 * time.Second)}
 	for {
-		m, err := h.runUndisturbed(l, kafka, peer)
+		before := peer.compilerCPU()
+		m, err := h.runLoad(l, kafka, peer)
 		if err != nil {
 			return err
 		}
-		speed := l.rows[0].value(m)
-		if l.isPaced {
-			speed = float64(m.Records) / m.BrokerCPU
-		}
-		fmt.Fprintf(os.Stderr, "%s warm-up of Kafka: %s: speed %s\n", time.Now().Format(time.TimeOnly), l.name, rounded(speed))
-		if w.isLevelAfter(speed, time.Duration(m.Seconds*float64(time.Second))) {
+		share := (peer.compilerCPU() - before) / m.BrokerCPU
+		fmt.Fprintf(os.Stderr, "%s warm-up of Kafka: %s: %s %s, while its compilers took %.0f %% of its CPU time\n",
+			time.Now().Format(time.TimeOnly), l.name, rounded(l.rows[0].value(m)), l.rows[0].unit, 100*share)
+		if share <= maxCompilerShare {
 			return nil
 		}
 	}

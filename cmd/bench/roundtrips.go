@@ -55,8 +55,8 @@ func (h *headline) replicatedLoads(roundTrip time.Duration) []headlineLoad {
 	writers := []string{"writers", "-size", "200", "-partitions", "12", "-seconds", fmt.Sprint(max(4*h.scale, 2))}
 	cpu := figure{"brokers' CPU, us a record", func(m measurement) float64 { return m.LoadCPU / float64(m.Records) * 1e6 }}
 	return []headlineLoad{
-		{workload: replicated("12 writers of single records", append(writers, "-clients", "12")...), rows: []figure{p50Figure, p99Figure, cpu}, isPaced: true},
-		{workload: replicated("500 records/s at an even rate", append(writers, "-clients", "100", "-interval", "200ms")...), rows: []figure{p50Figure, p99Figure, cpu}, isPaced: true},
+		{workload: replicated("12 writers of single records", append(writers, "-clients", "12")...), rows: []figure{p50Figure, p99Figure, cpu}},
+		{workload: replicated("500 records/s at an even rate", append(writers, "-clients", "100", "-interval", "200ms")...), rows: []figure{p50Figure, p99Figure, cpu}},
 		{workload: replicated("1 KiB in full batches", "produce", "-size", "1024", "-records", h.count(min(400_000, int(4*time.Second/roundTrip)*1000))), rows: []figure{thousands("records")}},
 	}
 }
