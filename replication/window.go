@@ -15,6 +15,7 @@ type Window struct {
 	bytes     int           // of the records in flight
 	roundTrip time.Duration // of the network; 0: it is not known yet
 	dueAt     time.Duration // when the records that linger are sent; 0: none linger
+	bulkDueAt time.Duration // the same if they have bulkBytes
 }
 
 type flight struct {
@@ -30,6 +31,9 @@ const (
 	// minRoundTrip is the round trip below which the leader does not run ahead. The next fetch would
 	// mostly come before the end of the linger, and the wait for it collects records at no cost.
 	minRoundTrip = 2 * minLinger
+	// Records of bulkBytes mostly cost the follower a sync of each partition's own file. They linger for
+	// bulkLinger, which is a few such syncs, so that later batches share these.
+	bulkBytes, bulkLinger = 32 << 10, 4 * time.Millisecond
 	// fullResponseBytes is the size at which a response does not linger for more records.
 	fullResponseBytes = 1 << 20
 )
@@ -81,6 +85,10 @@ func (w *Window) Linger(now time.Duration, bytes int) time.Duration {
 		// linger grows with the responses in flight. A steady flow gets about six in a round trip.
 		share := w.roundTrip * time.Duration(len(w.inFlight)) / maxResponsesInFlight
 		w.dueAt = now + max(share, minLinger)
+		w.bulkDueAt = now + max(share, bulkLinger)
+	}
+	if bytes >= bulkBytes {
+		return max(w.bulkDueAt-now, 0)
 	}
 	return max(w.dueAt-now, 0)
 }

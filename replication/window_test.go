@@ -83,6 +83,7 @@ func TestRecordsLingerOnce(t *testing.T) {
 	w.Sent(100*ms, 1)
 	wantLinger("the first record", 110*ms, 1, 2*ms)
 	wantLinger("the second record", 111*ms, 2, ms)
+	wantLinger("a large batch", 111*ms, bulkBytes, 3*ms)
 	wantLinger("a full response", 111*ms, fullResponseBytes, 0)
 	wantLinger("afterwards", 113*ms, 3, 0)
 	w.Sent(113*ms, 3)
