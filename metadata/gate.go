@@ -12,6 +12,7 @@ const (
 	GateSummons
 	GateQueueSkips
 	GateShareLosses
+	GateLockedKeys
 	GateLaggingCopies
 	GateFetchStreams
 	GateCompressedWAL
@@ -28,6 +29,7 @@ var gates = [...]struct {
 	GateSummons:         {8, "members of an ordered queue that do not wait at an idle broker while another one has records"},
 	GateQueueSkips:      {8, "the skip and the retry of one record of a share group"},
 	GateShareLosses:     {8, "a notice of dropped records of a share group that outlasts a change of the leader"},
+	GateLockedKeys:      {8, "ordered queues on compacted topics in which other keys go on after a change of the leader"},
 	GateLaggingCopies:   {8, "the repair of missing records from a replica that is not in sync"},
 	GateFetchStreams:    {8, "replication in one round trip between brokers"},
 	GateCompressedWAL:   {8, "the compression of the write-ahead log while the disk is the limit"},

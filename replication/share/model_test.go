@@ -307,7 +307,11 @@ func (m *model) changeLeader() {
 	if p.Ranges, err = DecodeRanges(AppendRanges(nil, p.Ranges), p.End); err != nil {
 		m.Fatal(err)
 	}
+	lockedKeys := m.queue.LockedKeys()
 	m.queue, m.grants, m.scanned = New(m.now, &m.config, p), nil, nil
+	if p.End%3 > 0 { // they are not always stored
+		m.queue.InheritKeys(lockedKeys)
+	}
 	m.each(func(_ wire.Offset, o *offsetModel) {
 		if o.state != Acquired {
 			return

@@ -38,7 +38,7 @@ type Record struct {
 type order struct {
 	readsCommitted bool
 	scannedTo      wire.Offset // it has the unfinished offsets below this one
-	isHeldUp       bool        // the record there was acquired and is gone, so its key is not known
+	isHeldUp       bool        // the record there was acquired and is gone, and its key was not stored
 	heads          []head      // ascending
 	chains         map[uint64]*chain
 	blocked, bytes int64 // of the records in all chains
@@ -198,7 +198,7 @@ func (q *Queue) NextScan(c *Config) (Scan, bool) {
 	if q.order == nil || q.isLookAheadFull(c) || q.CountReady(c, endless, minReady) >= minReady {
 		return Scan{}, false
 	}
-	if s := q.spanAt(q.order.scannedTo); q.order.isHeldUp && s != nil && s.State == Acquired {
+	if q.order.isHeldUp && q.isAcquired(q.order.scannedTo) {
 		return Scan{}, false
 	}
 	return q.unscanned(), true
@@ -213,7 +213,7 @@ func (q *Queue) AddKeys(s Scan, records []Record, end wire.Offset) {
 	}
 	q.heads() // so that the chains of finished keys are gone
 	o.scannedTo, o.isHeldUp, o.version = s.First, false, -1
-	for _, r := range records {
+	for _, r := range q.withRemovedLocks(records, s.First, end) {
 		if !q.addVoid(r.Offset) {
 			return
 		}

@@ -3,6 +3,7 @@ package share
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/wire"
@@ -99,6 +100,7 @@ type keyedQueue struct {
 	config  *Config
 	now     wire.Timestamp
 	end     wire.Offset
+	logFrom wire.Offset // compaction has removed the records below it
 	keyOf   func(wire.Offset) uint64
 	budgets map[string]*Budget
 }
@@ -112,7 +114,7 @@ func (q *keyedQueue) fetch(member string, waiting ...string) Grant {
 	q.Advance(q.now, q.config, 0)
 	for s, ok := q.NextScan(q.config); ok && s.First < q.end; s, ok = q.NextScan(q.config) {
 		var records []Record
-		for at := s.First; at < min(s.First+1000, q.end); at++ {
+		for at := max(s.First, q.logFrom); at < min(s.First+1000, q.end); at++ {
 			records = append(records, Record{Offset: at, KeyHash: q.keyOf(at), HasKey: true, Bytes: 1})
 		}
 		q.AddKeys(s, records, min(s.First+1000, q.end))
@@ -141,6 +143,28 @@ func (q *keyedQueue) work(t *testing.T, member string, g Grant, time int64) {
 		t.Fatal(refusal)
 	}
 	q.budgets[member].NoteAnswers(q.now, g.Records)
+}
+
+func TestACompactedLockBlocksOnlyItsKeyAtTheNextLeaders(t *testing.T) {
+	q := newKeyedQueue(10, func(o wire.Offset) uint64 { return uint64(o % 2) })
+	if g := q.fetch("a"); g.Records != 1 || g.Deliveries[0].First != 0 {
+		t.Fatalf("a new member gets %+v, want the first record", g.Deliveries)
+	}
+	q.logFrom = 1
+	for range 2 { // the first of them never reads the log
+		stored := q.LockedKeys()
+		q.Queue = New(q.now, q.config, q.Progress())
+		q.InheritKeys(stored)
+		q.Advance(q.now, q.config, 0)
+	}
+	var got []wire.Offset
+	for g := q.fetch("b"); g.Records > 0; g = q.fetch("b") {
+		got = append(got, g.Deliveries[0].First)
+		q.work(t, "b", g, 1)
+	}
+	if want := []wire.Offset{1, 3, 5, 7, 9}; !slices.Equal(got, want) {
+		t.Errorf("another member gets the offsets %v, want %v", got, want)
+	}
 }
 
 func TestABlockedKeyStopsOthersOnlyAtTheLimits(t *testing.T) {

@@ -65,6 +65,8 @@ type Queue struct {
 	members      map[string]*member
 	isShared     bool   // see fairShare
 	order        *order // nil: the queue is unordered
+
+	inheritedKeys []Record // of records that were acquired from an earlier leader, ascending
 }
 
 // summary has what each step needs to know of all spans.

@@ -19,7 +19,8 @@ import "github.com/kraftgo/kraftgo/wire"
 //
 // From level 4 on, Letters names the batch of dead letters that may be in their topic already, in the
 // form of package replication/share. From level 8 on, LossAt is when a record was last lost, or has died
-// without a letter; 0: never.
+// without a letter; 0: never. And for a compacted topic, LockedKeys has the key hashes of an ordered
+// queue's acquired records, in the form of package replication/share.
 type SharePartitionKey struct {
 	GroupID   string
 	TopicID   wire.TopicID
@@ -85,6 +86,7 @@ type SharePartitionValue struct {
 	Problem         string
 	Letters         []byte // tag 0, aliases the decoded buffer
 	LossAt          int64  // tag 1
+	LockedKeys      []byte // tag 2, aliases the decoded buffer
 }
 
 // Versions returns the lowest and the highest version.
@@ -129,6 +131,8 @@ func (m *SharePartitionValue) decodeTags(r *wire.Reader, version int16) {
 			m.Letters = r.Bytes(true)
 		case t.Tag == 1:
 			m.LossAt = r.Int64()
+		case t.Tag == 2:
+			m.LockedKeys = r.Bytes(true)
 		default:
 			r.SkipTag()
 		}
@@ -150,6 +154,11 @@ func (m *SharePartitionValue) Size(version int16) int {
 		size := 0
 		size += 8
 		n += wire.SizeTag(1, size)
+	}
+	if len(m.LockedKeys) > 0 {
+		size := 0
+		size += wire.SizeBytes(m.LockedKeys, true)
+		n += wire.SizeTag(2, size)
 	}
 	return n
 }
@@ -180,6 +189,9 @@ func (m *SharePartitionValue) appendTags(b []byte, version int16) []byte {
 	if m.LossAt != 0 {
 		tags++
 	}
+	if len(m.LockedKeys) > 0 {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if len(m.Letters) > 0 {
 		size := 0
@@ -192,6 +204,12 @@ func (m *SharePartitionValue) appendTags(b []byte, version int16) []byte {
 		size += 8
 		b = wire.AppendTag(b, 1, size)
 		b = wire.AppendInt64(b, m.LossAt)
+	}
+	if len(m.LockedKeys) > 0 {
+		size := 0
+		size += wire.SizeBytes(m.LockedKeys, true)
+		b = wire.AppendTag(b, 2, size)
+		b = wire.AppendBytes(b, m.LockedKeys, true)
 	}
 	return b
 }

@@ -103,7 +103,8 @@ func (j *topicJob) readPositions(ctx context.Context) (out []groupPositions, may
 func (j *topicJob) fitShareState(v record.SharePartitionValue, row *bucket.Row) record.SharePartitionValue {
 	if v.End > row.End.Offset {
 		ranges, _ := share.DecodeRanges(v.Ranges, v.End) // without them, nothing is unfinished
-		v.End, v.Ranges, v.Letters = min((&share.Progress{End: v.End, Ranges: ranges}).Start(), row.End.Offset), nil, nil
+		v.End = min((&share.Progress{End: v.End, Ranges: ranges}).Start(), row.End.Offset)
+		v.Ranges, v.Letters, v.LockedKeys = nil, nil, nil
 	}
 	if v.LogEpoch != wire.NoLeaderEpoch {
 		v.LogEpoch = j.note.CopyEpoch

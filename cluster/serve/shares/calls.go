@@ -45,7 +45,7 @@ func (a *answer) addOpened(code int, state groups.ShareState) {
 	if a.openedBytes >= 4*maxCallBytes && a.Codes[code] == wire.ErrNone {
 		a.Codes[code], state = wire.ErrCoordinatorLoadInProgress, groups.ShareState{}
 	}
-	a.Opened, a.openedBytes = append(a.Opened, state), a.openedBytes+len(state.Ranges)+len(state.Letters)+len(state.Problem)
+	a.Opened, a.openedBytes = append(a.Opened, state), a.openedBytes+len(state.Ranges)+len(state.Letters)+len(state.LockedKeys)+len(state.Problem)
 }
 
 // callTimeout is above the time that a batch may take to be committed.

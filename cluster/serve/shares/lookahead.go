@@ -2,7 +2,8 @@ package shares
 
 import (
 	"fmt"
-	"hash/maphash"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/kraftgo/kraftgo/replication/share"
 	"github.com/kraftgo/kraftgo/wire"
@@ -24,9 +25,6 @@ const (
 	// maxKeyBytes is how much of a key is compared. A compressed record may be too large to hold in memory.
 	maxKeyBytes = 4 << 10
 )
-
-// keySeed is not known to producers, so they cannot make keys block each other.
-var keySeed = maphash.MakeSeed()
 
 // lookAhead reads further keys of an ordered queue, if its members lack work. It reads without the queue's turn,
 // which the storing of all queues of the group needs.
@@ -94,7 +92,8 @@ func (r *reader) appendKeys(records []share.Record, from wire.Offset, most int) 
 			end = record.Offset
 			return false
 		}
-		hash := maphash.Bytes(keySeed, record.Key[:min(len(record.Key), maxKeyBytes)])
+		// All leaders need the same hash, since those of locked records are stored.
+		hash := xxhash.Sum64(record.Key[:min(len(record.Key), maxKeyBytes)])
 		records = append(records, share.Record{Offset: record.Offset, KeyHash: hash, HasKey: record.Key != nil, Bytes: size})
 		return true
 	})

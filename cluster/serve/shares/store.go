@@ -65,7 +65,7 @@ func (s *Service) storeOnce(g *group, queues []*queue) (ok bool) {
 		state, ticket, leads := queues[0].snapshot()
 		if q := (storing{queues[0], ticket, state.Token == 0}); leads {
 			c.Store, sent = append(c.Store, state), append(sent, q)
-			size += 300 + len(state.Ranges) + len(state.Letters) + len(state.Problem)
+			size += 300 + len(state.Ranges) + len(state.Letters) + len(state.LockedKeys) + len(state.Problem)
 		} else { // the replica is being moved, or the metadata will show another leader
 			ok = q.endCall(wire.ErrNotLeaderOrFollower) && ok
 		}
@@ -154,6 +154,9 @@ func (q *queue) snapshot() (state groups.ShareState, ticket int64, leads bool) {
 		if q.s.opts.Image().IsOpen(metadata.GateShareLosses) {
 			state.LossAt = int64(p.LossAt)
 		}
+		if partition.Settings().Compact && q.s.opts.Image().IsOpen(metadata.GateLockedKeys) {
+			state.LockedKeys = q.machine.LockedKeys()
+		}
 	}
 	// This comes after the read of the log, which a follower may have cut and continued.
 	leads = q.checkLeads(partition) == wire.ErrNone
@@ -198,6 +201,7 @@ func (q *queue) open(c *groupSettings, state *groups.ShareState) wire.ErrorCode 
 	isChanged := p.End != state.End || p.IsBusy() || state.Problem != ""
 	q.turn <- struct{}{}
 	q.machine, q.token, q.sequence, q.sentProblem = share.New(q.now(), &c.Config, p), state.Token, state.Sequence, state.Problem
+	q.machine.InheritKeys(state.LockedKeys)
 	q.settings = *c
 	q.letterBatch, _ = share.DecodeLetterBatch(state.Letters, p.End) // none if the log has lost its records
 	if len(q.machine.DeadRecords(1)) > 0 {                           // until the next attempt says otherwise

@@ -11,7 +11,8 @@
 #
 # From level 4 on, Letters names the batch of dead letters that may be in their topic already, in the
 # form of package replication/share. From level 8 on, LossAt is when a record was last lost, or has died
-# without a letter; 0: never.
+# without a letter; 0: never. And for a compacted topic, LockedKeys has the key hashes of an ordered
+# queue's acquired records, in the form of package replication/share.
 record group 10002 SharePartition
 
 key 0
@@ -34,3 +35,4 @@ value 0 flexible 0+
   Problem          string
   Letters          bytes  tag 0
   LossAt           int64  tag 1
+  LockedKeys       bytes  tag 2
