@@ -22,7 +22,7 @@ const (
 
 // purePackages lists the packages that only compute. They start no goroutines, and use no clock,
 // file, socket, lock, logger or random numbers.
-var purePackages = []string{"replication", "storage/base/burst", "storage/base/textfile", "storage/backlog", "storage/logcopy", "metadata", "metadata/condition", "metadata/config", "metadata/control", "metadata/annotation", "storage/base/plural", "coordinator/groups/classic", "coordinator/groups/consumer", "coordinator/groups/streams", "coordinator/groups/assignor", "coordinator/groups/offset", "coordinator/transactions/txn", "cluster/auth", "cmd/internal/kafkaimage", "wire", "wire/message", "wire/record", "storage/clean", "storage/format", "storage/pace/tokenbucket", "cluster/operate/records/fields"}
+var purePackages = []string{"replication", "replication/schedule", "storage/base/burst", "storage/base/textfile", "storage/backlog", "storage/logcopy", "metadata", "metadata/condition", "metadata/config", "metadata/control", "metadata/annotation", "storage/base/plural", "coordinator/groups/classic", "coordinator/groups/consumer", "coordinator/groups/streams", "coordinator/groups/assignor", "coordinator/groups/offset", "coordinator/transactions/txn", "cluster/auth", "cmd/internal/kafkaimage", "wire", "wire/message", "wire/record", "storage/clean", "storage/format", "storage/pace/tokenbucket", "cluster/operate/records/fields"}
 
 // impureImports lists what a pure package must not import.
 var impureImports = []string{"os", "net", "sync", "log", "log/slog", "math/rand", "math/rand/v2", "crypto/rand", "os/exec", "io/fs"}

@@ -21,6 +21,8 @@ const (
 	ControlSnapshotEnd   ControlType = 4
 	ControlKRaftVersion  ControlType = 5
 	ControlKRaftVoters   ControlType = 6
+	// ControlScheduleStep is kraftgo's own, and far above Kafka's. Package replication/schedule defines its value.
+	ControlScheduleStep ControlType = 10_000
 )
 
 // EndsTransaction reports whether t is a commit or an abort.
@@ -60,6 +62,18 @@ func BuildMarker(b *Builder, m Marker, now wire.Timestamp, leaderEpoch wire.Lead
 	}
 	binary.BigEndian.PutUint32(value[coordinatorEpochAt:], uint32(m.CoordinatorEpoch))
 	if err := b.Append(now, key[:], value[:], nil); err != nil {
+		return nil, err
+	}
+	return b.Finish()
+}
+
+// BuildControl returns a control batch that belongs to no producer.
+func BuildControl(t ControlType, value []byte, now wire.Timestamp) (Header, error) {
+	var b Builder
+	b.Reset(Template{Control: true, TimestampType: LogAppendTime, LogAppendTime: now})
+	var key [controlKeySize]byte
+	binary.BigEndian.PutUint16(key[controlTypeAt:], uint16(t))
+	if err := b.Append(now, key[:], value, nil); err != nil {
 		return nil, err
 	}
 	return b.Finish()
