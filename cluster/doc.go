@@ -10,6 +10,7 @@
 //	peers.json     the nodes that gossip has found, for the next start
 //	logs/          the partitions
 //	offsets/       a Pebble store with the state of groups; may be deleted while the node is stopped
+//	timers/        the same for the pending records of schedule topics
 //
 // # What if
 //

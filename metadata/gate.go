@@ -16,6 +16,7 @@ const (
 	GateLaggingCopies
 	GateFetchStreams
 	GateCompressedWAL
+	GateSchedules
 )
 
 // gates has the level of each gate, and what it turns on, as a phrase for an operator.
@@ -33,6 +34,7 @@ var gates = [...]struct {
 	GateLaggingCopies:   {8, "the repair of missing records from a replica that is not in sync"},
 	GateFetchStreams:    {8, "replication in one round trip between brokers"},
 	GateCompressedWAL:   {8, "the compression of the write-ahead log while the disk is the limit"},
+	GateSchedules:       {8, "scheduled delivery, and the refusal of its headers by other topics"},
 }
 
 // Level returns the level at which the gate opens.

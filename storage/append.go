@@ -43,6 +43,8 @@ type Append struct {
 	Round int
 	// Gate is asked about the batch of a client whose producer the log does not know. It may be nil.
 	Gate ProducerGate
+	// MayExceedSegment accepts batches that are larger than a segment. They get one of their own.
+	MayExceedSegment bool
 }
 
 // Appended is the result of an append.
@@ -81,7 +83,7 @@ func (l *Log) appendLeaderLocked(a *Append) (r Appended, code wire.ErrorCode, er
 	if err := l.checkWritableLocked(); err != nil {
 		return r, wire.ErrNone, err
 	}
-	if len(a.Batches) > int(l.mu.options.SegmentBytes) {
+	if len(a.Batches) > int(l.mu.options.SegmentBytes) && !a.MayExceedSegment {
 		return r, wire.ErrRecordListTooLarge, nil
 	}
 	next := l.End()

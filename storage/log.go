@@ -45,6 +45,7 @@ type Log struct {
 	missingFrom observedInt64
 	hole        atomic.Pointer[offsetRange] // that was found and is not refilled yet; nil: none
 	durable     atomic.Int64
+	heldFrom    atomic.Int64 // see Hold
 	// end is stored after readers can read the bytes below it.
 	end   atomic.Int64
 	bytes atomic.Int64 // of all segments

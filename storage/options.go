@@ -43,6 +43,8 @@ type Options struct {
 	RetentionAge time.Duration
 	// KeepOld switches retention off, by time and by size (a cleanup.policy without delete).
 	KeepOld bool
+	// IsHeld limits retention to the records below the offset of [Log.Hold].
+	IsHeld bool
 	// Compaction has the settings for [Log.Clean]. nil: the log is not compacted.
 	Compaction *Compaction
 	// FileDeleteDelay is how long the files of a deleted segment are kept under another name

@@ -143,6 +143,12 @@ func ignoreFull(err error) error {
 	return err
 }
 
+// Hold says from which offset on a log with [Options.IsHeld] is still needed. Until the first call, all of it is.
+func (l *Log) Hold(from wire.Offset) { l.heldFrom.Store(int64(from)) }
+
+// HeldFrom returns the offset of the last call of Hold, or 0.
+func (l *Log) HeldFrom() wire.Offset { return wire.Offset(l.heldFrom.Load()) }
+
 // Retain deletes the oldest segments, by age and by size, and returns how many it deleted. It does
 // not delete a segment that reaches past highWatermark. It also forgets idle producers. While the log has
 // a tier, its oldest records are there, so Retain deletes nothing.
@@ -168,6 +174,9 @@ func (l *Log) retain(highWatermark, trimmedTo wire.Offset) (int, error) {
 	// of the damage stays valid for Accept.
 	if l.mu.options.KeepOld || l.tier.Load() != nil || l.mu.tierMark.IsSet || l.suspect.damagedAt != noOffset {
 		return 0, nil
+	}
+	if l.mu.options.IsHeld {
+		highWatermark = min(highWatermark, max(l.HeldFrom(), l.Start()))
 	}
 	segments := l.currentSegments()
 	size, n := l.Size(), 0

@@ -241,7 +241,7 @@ func Prepare(dir string) (holdsNode bool, err error) {
 	}
 	// meta.json is removed last. As long as it is there, the next call of Prepare can finish the
 	// removal.
-	for _, part := range []string{metadataName, logsName, "offsets", identityName} {
+	for _, part := range []string{metadataName, logsName, "offsets", "timers", identityName} {
 		if err := os.RemoveAll(filepath.Join(dir, part)); err != nil {
 			return false, fmt.Errorf("remove what an interrupted init has left: %w", err)
 		}

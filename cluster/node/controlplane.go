@@ -80,6 +80,9 @@ func (n *Node) openMetadata() (err error) {
 		if s := n.shares.Load(); s != nil {
 			s.MetadataChanged()
 		}
+		if s := n.schedules.Load(); s != nil {
+			s.MetadataChanged()
+		}
 	}})
 	store, damage, err := feed.OpenStore(dir, n.metadata)
 	if err != nil {
@@ -157,6 +160,7 @@ func (n *Node) openController(addresses *calls.Addresses, absences *lifecycle.Ab
 		MaxVoters: n.settings.atStart.Controller.Voters,
 		Mirror:    n.serveMirrorCall,
 		Shares:    n.shares.serveCall,
+		Deliver:   n.serveDelivery,
 		Backup:    n.backups.serveCall,
 		Registry:  n.registry.serveCall,
 		SchemaIDs: controller.ReserveSchemaIDs,

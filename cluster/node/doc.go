@@ -28,6 +28,8 @@
 //   - Retention by age (storage, Retain; tiering): the topic's settings, the agreed time, and the
 //     timestamps of the records. Each replica decides for itself, below the high watermark.
 //   - Retention by size: the topic's settings, and the size of the replica.
+//   - In a schedule topic, both of these and DeleteRecords also need the replica's table of timers, which
+//     must have the committed confirmation, cancellation or abort of each record.
 //   - The settings of these and of what follows: the metadata, or a value that an operator has given
 //     this node on purpose. A node that lacks a setting has the one that the cluster keeps.
 //   - DeleteRecords: an authorized client, through the leader.
@@ -63,7 +65,7 @@
 //   - The replicas of an absent broker are moved after a time on the controller's monotonic clock, by a
 //     reassignment in the metadata.
 //   - The raft log is cut by its elected leader, and below a snapshot. The write-ahead log is reused when
-//     the partitions' files are synced. The offset store and fetched metadata are caches.
+//     the partitions' files are synced. The offset store, the timer store and fetched metadata are caches.
 //   - Points and objects in the bucket: the controller, by the agreed time while there is one. Package
 //     backup has the rules.
 package node

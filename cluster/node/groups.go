@@ -4,11 +4,13 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/kraftgo/kraftgo/cluster/admin/lag"
 	"github.com/kraftgo/kraftgo/cluster/broker/lifecycle"
 	"github.com/kraftgo/kraftgo/cluster/host/memory"
 	"github.com/kraftgo/kraftgo/cluster/remote/backup"
+	"github.com/kraftgo/kraftgo/cluster/serve/schedules"
 	"github.com/kraftgo/kraftgo/coordinator/groups"
 	"github.com/kraftgo/kraftgo/coordinator/journal"
 	"github.com/kraftgo/kraftgo/coordinator/registry"
@@ -118,8 +120,12 @@ func (c *coordinators) coordinatorOf(topic string) shard.ReplicaWatcher {
 }
 
 // leadershipObserver notifies a coordinator when this broker begins or ceases to lead a partition
-// of the topic in which the coordinator keeps its state. It implements [replica.Observer].
-type leadershipObserver struct{ coordinators *coordinators }
+// of the topic in which the coordinator keeps its state. It does the same for the service of schedule
+// topics. It implements [replica.Observer].
+type leadershipObserver struct {
+	coordinators *coordinators
+	schedules    *atomic.Pointer[schedules.Service]
+}
 
 // Added implements [replica.Observer].
 func (o leadershipObserver) Added(p *replica.Partition) {
@@ -133,6 +139,7 @@ func (o leadershipObserver) Leads(p *replica.Partition, epoch wire.LeaderEpoch) 
 	if c := o.coordinators.coordinatorOf(p.Name.Topic); c != nil {
 		c.StartLeading(p.ID, epoch)
 	}
+	o.schedules.Load().PartitionChanged(p)
 }
 
 // DoesNotLead implements [replica.Observer]. It is called when this broker does not lead the
@@ -141,4 +148,5 @@ func (o leadershipObserver) DoesNotLead(p *replica.Partition) {
 	if c := o.coordinators.coordinatorOf(p.Name.Topic); c != nil {
 		c.StopLeading(p.ID)
 	}
+	o.schedules.Load().PartitionChanged(p)
 }

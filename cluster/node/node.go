@@ -27,6 +27,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/peers/seeds"
 	"github.com/kraftgo/kraftgo/cluster/report/problems"
+	"github.com/kraftgo/kraftgo/cluster/serve/schedules"
 	"github.com/kraftgo/kraftgo/metadata/config"
 	"github.com/kraftgo/kraftgo/metadata/feed"
 	"github.com/kraftgo/kraftgo/metadata/quorum"
@@ -71,6 +72,7 @@ type Node struct {
 	clients      clients
 	mirrors      atomic.Pointer[mirror.Service] // nil: the node does not serve clients yet
 	shares       shareGroups
+	schedules    atomic.Pointer[schedules.Service] // nil: the partitions are not being opened yet
 	backups      backups
 	registry     schemaRegistry
 }

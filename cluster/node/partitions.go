@@ -153,6 +153,7 @@ func (n *Node) openPartitions() error {
 	if err := n.openCoordinators(); err != nil {
 		return err
 	}
+	n.openSchedules()
 	recentRecords := n.metadata.RecentRecords
 	if n.quorum.MayHaveForgottenReplicas() {
 		recentRecords = nil // a replica that they remove may have been assigned again since
@@ -190,7 +191,7 @@ func (n *Node) partitionOptions() replica.Options {
 	fetch.MayStream = func() bool { return n.metadata.Image().IsOpen(metadata.GateFetchStreams) }
 	fetch.FirstSessionEpoch = n.testHooks.FirstSessionEpoch
 	return replica.Options{
-		Env: n.partitionEnv(), Links: calls.FollowerLinks{Client: client, Broker: n.dir.Broker}, Log: n.log, Observer: leadershipObserver{&n.coordinators},
+		Env: n.partitionEnv(), Links: calls.FollowerLinks{Client: client, Broker: n.dir.Broker}, Log: n.log, Observer: leadershipObserver{&n.coordinators, &n.schedules},
 		Alter: func(ctx context.Context, list []replica.Alteration) ([]replica.AlterationResult, error) {
 			return client.AlterISRs(ctx, n.dir.Broker, agent.Epoch(), list)
 		},
@@ -218,6 +219,7 @@ func (n *Node) partitionEnv() replica.Env {
 			if c := n.coordinators.coordinatorOf(p.Name.Topic); c != nil {
 				c.FollowedLogGrew(p.ID, bytes)
 			}
+			n.schedules.Load().PartitionChanged(p)
 		},
 	}
 }

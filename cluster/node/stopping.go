@@ -116,6 +116,9 @@ func (n *Node) close(ctx context.Context) error {
 	if s := n.shares.Load(); s != nil {
 		s.Close()
 	}
+	if s := n.schedules.Load(); s != nil {
+		add(s.Close())
+	}
 	add(n.registry.close(ctx, n))
 	if n.coordinators.schemas != nil {
 		n.coordinators.schemas.Close()

@@ -253,7 +253,7 @@ var settingsWithoutEffect = []struct {
 
 // allKeys returns the rows of all parts of the table.
 func allKeys() []Key {
-	all := slices.Concat(topicSettings, topicDefaults, mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, memoryKeys, policyKeys)
+	all := slices.Concat(topicSettings, scheduleKeys, topicDefaults, mainSettings, securityKeys, secretKeys, podKeys, bucketKeys, tieringKeys, registryKeys, memoryKeys, policyKeys)
 	for _, group := range settingsWithoutEffect {
 		for _, k := range group.keys {
 			k.Scope, k.Support, k.Reason, k.Doc = Broker, group.support, group.reason, "A setting of Kafka."

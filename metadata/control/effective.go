@@ -77,6 +77,9 @@ func (s Settings) TopicValues(m *metadata.Image, topic string, k *config.Key) []
 		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceOfOverride(stored, k.Name)})
 	}
 	isOwn := len(out) > 0
+	if fixed, isFixed := fixedScheduleSettings[k.Name]; isFixed && !isOwn && stored[config.ScheduleTarget] != "" {
+		return []Value{{Name: k.Name, Value: fixed, Source: SourceDefault}}
+	}
 	for _, synonym := range k.Synonyms {
 		for _, v := range s.BrokerValues(m, config.Lookup(config.Broker, synonym.Name)) {
 			if !v.Null {

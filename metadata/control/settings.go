@@ -318,7 +318,7 @@ func checkCombination(m *metadata.Image, r metadata.Resource, records []metadata
 	}
 	switch r.Type {
 	case metadata.ResourceTopic:
-		return cmp.Or(checkSchemasSettings(r, records), checkTopicCombination(after))
+		return cmp.Or(checkSchemasSettings(r, records), checkTopicCombination(after), checkScheduleChange(m, r.Name, after))
 	case metadata.ResourceBroker:
 		const perIP, overrides = "max.connections.per.ip", "max.connections.per.ip.overrides"
 		defaultOverrides := m.Config(metadata.Resource{Type: metadata.ResourceBroker})[overrides]

@@ -63,6 +63,8 @@ func (s Settings) checkTiering(m *metadata.Image, topic string, own map[string]s
 		return nil
 	case !wasOn && (url == "" || url == config.NoBucket):
 		return wrong("Tiered Storage functionality is disabled in the broker. Start every node with --bucket and --bucket-key-file: see 'kraftgo manual tiering'.")
+	case own[config.ScheduleTarget] != "":
+		return wrong("A schedule topic cannot be tiered, since each replica needs its pending records.")
 	case InternalTopic(topic):
 		return wrong("An internal topic cannot be tiered.")
 	case slices.Contains(config.SplitList(text("cleanup.policy")), "compact"):

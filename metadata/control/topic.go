@@ -85,7 +85,12 @@ func CreateTopics(m *metadata.Image, d TopicRules, topics []NewTopic) ([]metadat
 	brokers := brokersFor(m, condition.NewReplicas, condition.LastResort)
 	partitionsLeft := d.MaxPartitions
 	taken := newCollisions(m)
-	for i, t := range topics {
+	order, firstSchedule := schedulesLast(topics)
+	for k, i := range order {
+		if k == firstSchedule && len(records) > 0 { // their targets may be in the same request
+			m = m.With(records...)
+		}
+		t := topics[i]
 		a := &results[i]
 		a.Name = t.Name
 		if seen[t.Name] > 1 {
@@ -143,6 +148,7 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 	if refusal != nil {
 		return nil, refusal
 	}
+	fitToTarget(m, d, &t)
 	t.AllowFewerReplicas = t.AllowFewerReplicas || d.AllowFewerReplicas && t.Replicas == -1 && len(t.Assignment) == 0
 	assignment, refusal := assignmentOf(m, d, t, brokers)
 	if refusal != nil {
@@ -165,6 +171,9 @@ func createTopic(m *metadata.Image, d TopicRules, t NewTopic, brokers []*metadat
 		a.Configs[c.Name] = *c.Value
 	}
 	a.Partitions, a.Replicas = int32(len(assignment)), int16(len(assignment[0]))
+	if refusal := checkSchedule(m, t.Name, len(assignment), a.Configs); refusal != nil {
+		return nil, refusal
+	}
 	if refusal := d.Policy.checkNewTopic(t.Name, len(assignment), int(max(a.Replicas, topic.TargetReplicas)), a.Configs); refusal != nil {
 		return nil, refusal
 	}
@@ -355,6 +364,9 @@ func DeleteTopics(m *metadata.Image, ids []wire.TopicID) ([]metadata.Record, []*
 		if refusals[i] = checkSchemasDeletion(m, m.TopicByID(id)); refusals[i] != nil {
 			continue
 		}
+		if refusals[i] = checkTargetDeletion(m, m.TopicByID(id), ids); refusals[i] != nil {
+			continue
+		}
 		planned[id] = true
 		records = append(records, &metadata.RemoveTopic{Topic: id})
 	}
@@ -384,6 +396,9 @@ func CreatePartitions(m *metadata.Image, d TopicRules, q NewPartitions) ([]metad
 		return nil, refuse(wire.ErrInvalidPartitions, "Topic already has %d partition(s).", have)
 	case int(q.Count) < have:
 		return nil, refuse(wire.ErrInvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", q.Name, have, q.Count)
+	}
+	if refusal := checkScheduleGrowth(m, q.Name); refusal != nil {
+		return nil, refusal
 	}
 	if refusal := d.Policy.checkPartitions(q.Name, int(q.Count)).refusal(); refusal != nil {
 		return nil, refusal

@@ -30,6 +30,7 @@ type Settings struct {
 	// Mirror is the name of the mirror that alone may write to the partition, or "".
 	Mirror     string
 	Validation Validation
+	IsSchedule bool // the records are timers for another topic
 	// ThrottledLeader has the partitions whose replicas on this broker are throttled while they
 	// lead, and ThrottledFollower those that are throttled while they follow. Nil means none.
 	ThrottledLeader, ThrottledFollower *replication.ThrottledPartitions

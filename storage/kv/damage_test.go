@@ -87,7 +87,7 @@ func TestADamagedStoreIsRecreated(t *testing.T) {
 		t.Fatal(err)
 	}
 	var fault error
-	s, err := openStore("offsets", fs, nil, func(err error) { fault = err })
+	s, err := openStore(forOffsets, "offsets", fs, nil, func(err error) { fault = err })
 	if err != nil {
 		t.Fatal(err)
 	}

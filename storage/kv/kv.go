@@ -8,6 +8,8 @@
 // Commits are not synced. So after a crash the store has the effects of the log up to some offset,
 // and the rest of the log is applied again.
 //
+// A second database of the same kind has the timers of schedule topics: see [OpenTimers].
+//
 // # Keys
 //
 // FORMAT.md describes the keys byte by byte. A key starts with its kind, the topic and the
@@ -49,8 +51,9 @@ const (
 // Store is an open store. Any goroutine may use it. While Close runs, and after it, only
 // [Partition.SyncApplied] may be called.
 type Store struct {
-	db any // see dbOf
-	fs *retryFS
+	db  any // see dbOf
+	fs  *retryFS
+	use use
 
 	syncing sync.WaitGroup // the calls of SyncApplied that run; Close waits for them
 	mu      struct {
@@ -58,6 +61,14 @@ type Store struct {
 		closed bool // syncing gets no more calls
 	}
 }
+
+// use is what a store is for, as its errors name it.
+type use string
+
+const (
+	forOffsets use = "offset store"
+	forTimers  use = "timer store"
+)
 
 // Open opens the store in a directory, or creates it. If the store later fails, onFault is called
 // once, and the process must end. The store fails if it is damaged ([ErrDamaged]), or if the disk
@@ -69,7 +80,7 @@ func Open(dir string, onFault func(error)) (*Store, error) {
 // OpenWithReserve is Open on a disk with a reserve. makeRoom gets the error of a write that has found
 // no room, and reports whether it has made some.
 func OpenWithReserve(dir string, onFault func(error), makeRoom func(error) bool) (*Store, error) {
-	return openStore(dir, vfs.Default, makeRoom, onFault)
+	return openStore(forOffsets, dir, vfs.Default, makeRoom, onFault)
 }
 
 // ErrDamaged is wrapped by the error that onFault gets when the store has read damaged data
@@ -85,13 +96,13 @@ const damagedSuffix = ".damaged"
 
 // OpenFS is Open on another file system, for tests. It panics on a fault.
 func OpenFS(dir string, fs vfs.FS) (*Store, error) {
-	return openStore(dir, fs, nil, func(err error) { panic(fmt.Sprintf("the offset store in %s: %v", dir, err)) })
+	return openStore(forOffsets, dir, fs, nil, func(err error) { panic(fmt.Sprintf("the offset store in %s: %v", dir, err)) })
 }
 
 // openStore opens the store, or creates it. openStore deletes and re-creates a store that is
 // damaged, or that has the marker of earlier damage, because the logs have all of its data.
-func openStore(dir string, disk vfs.FS, makeRoom func(error) bool, onFault func(error)) (*Store, error) {
-	fs := newRetryFS(disk, func(err error) { onFault(fmt.Errorf("the offset store in %s failed: %w", dir, err)) })
+func openStore(u use, dir string, disk vfs.FS, makeRoom func(error) bool, onFault func(error)) (*Store, error) {
+	fs := newRetryFS(disk, func(err error) { onFault(fmt.Errorf("the %s in %s failed: %w", u, dir, err)) })
 	fs.makeRoom = makeRoom
 	var err error
 	if _, statErr := fs.Stat(dir + damagedSuffix); statErr == nil {
@@ -101,18 +112,18 @@ func openStore(dir string, disk vfs.FS, makeRoom func(error) bool, onFault func(
 	}
 	var db *pebble.DB
 	if err == nil {
-		db, err = open(dir, fs)
+		db, err = open(u, dir, fs)
 	}
 	if pebble.IsCorruptionError(err) || errors.Is(err, iofs.ErrNotExist) { // ErrNotExist: a file is missing
 		if err = fs.RemoveAll(dir); err == nil {
-			db, err = open(dir, fs)
+			db, err = open(u, dir, fs)
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open the offset store in %s: %w", dir, err)
+		return nil, fmt.Errorf("open the %s in %s: %w", u, dir, err)
 	}
 	fs.opened.Store(true)
-	return &Store{db: db, fs: fs}, nil
+	return &Store{db: db, fs: fs, use: u}, nil
 }
 
 // clearOldStore deletes everything in the store if it has keys of the first release.
@@ -131,7 +142,7 @@ func clearOldStore(db *pebble.DB) error {
 // memTableBytes is the size up to which a memtable grows. The first one has 256 kB.
 const memTableBytes = 8 << 20
 
-func open(dir string, fs *retryFS) (db *pebble.DB, err error) {
+func open(u use, dir string, fs *retryFS) (db *pebble.DB, err error) {
 	defer func() {
 		switch p := recover().(type) {
 		case nil:
@@ -141,10 +152,9 @@ func open(dir string, fs *retryFS) (db *pebble.DB, err error) {
 			panic(p)
 		}
 	}()
-	cache := pebble.NewCache(2*memTableBytes + 4<<20) // Pebble counts its two memtables against the cache
-	defer cache.Unref()
-	db, err = pebble.Open(dir, &pebble.Options{
-		FS: fs, Cache: cache, MemTableSize: memTableBytes, MaxOpenFiles: 128,
+	options := &pebble.Options{
+		FS: fs, MemTableSize: memTableBytes, MaxOpenFiles: 128,
+		CacheSize: 2*memTableBytes + 4<<20, // Pebble counts its two memtables against the cache
 		// Each flush has keys from all over the store, so a compaction rewrites the whole level below.
 		// It therefore waits for eight flushes (the threshold counts each twice), and that level is small.
 		L0CompactionThreshold: 16, L0StopWritesThreshold: 32, LBaseMaxBytes: 4 << 20,
@@ -156,8 +166,11 @@ func open(dir string, fs *retryFS) (db *pebble.DB, err error) {
 			}
 			fs.faultOnce.Do(func() { fs.onFault(fmt.Errorf("%w: %w", ErrDamaged, i.Details)) })
 		}},
-	})
-	if err != nil {
+	}
+	if u == forTimers {
+		tuneForTimers(options)
+	}
+	if db, err = pebble.Open(dir, options); err != nil {
 		return nil, err
 	}
 	if err := clearOldStore(db); err != nil {
@@ -195,7 +208,7 @@ func (s *Store) Close() error {
 		}
 		return err
 	case <-time.After(closeTimeout):
-		return fmt.Errorf("the offset store did not close within %v; its disk may be hung or overloaded", closeTimeout)
+		return fmt.Errorf("the %s did not close within %v; its disk may be hung or overloaded", s.use, closeTimeout)
 	}
 }
 

@@ -26,14 +26,12 @@ const (
 // goroutine may use it.
 type Partition struct {
 	store *Store
-	id    [5]byte // topic and partition, as they are in the keys
+	id    []byte // topic and partition, as they are in the keys
 }
 
 // Partition returns the part of the store that belongs to a partition.
 func (s *Store) Partition(t Topic, p wire.Partition) *Partition {
-	out := &Partition{store: s, id: [5]byte{byte(t)}}
-	binary.BigEndian.PutUint32(out.id[1:], uint32(p))
-	return out
+	return &Partition{store: s, id: binary.BigEndian.AppendUint32([]byte{byte(t)}, uint32(p))}
 }
 
 // key returns the key that an entry has in the whole store. The parameter key is the entry's key
@@ -41,7 +39,7 @@ func (s *Store) Partition(t Topic, p wire.Partition) *Partition {
 // the partition has.
 func (p *Partition) key(kind byte, key []byte) []byte {
 	k := make([]byte, 0, 1+len(p.id)+len(key))
-	return append(append(append(k, kind), p.id[:]...), key...)
+	return append(append(append(k, kind), p.id...), key...)
 }
 
 // Applied returns how far the partition's log is applied. The result is zero if nothing of the log
@@ -135,8 +133,8 @@ func scan(p *Partition, db pebble.Reader, prefix, from []byte, n int, f func(key
 	return nil, it.Error()
 }
 
-// Drop durably removes all data of the partition. It must be called when the partition's log was
-// replaced by one with another history.
+// Drop removes all data of the partition, in the offset store durably. It must be called when the
+// partition's log was replaced by one with another history.
 func (p *Partition) Drop() error {
 	b := dbOf(p.store).NewBatch()
 	for _, kind := range []byte{kindApplied, kindRecord, kindVerified} {
@@ -145,7 +143,7 @@ func (p *Partition) Drop() error {
 			return errors.Join(fmt.Errorf("offset store: %w", err), b.Close())
 		}
 	}
-	return b.Commit(pebble.Sync)
+	return b.Commit(&pebble.WriteOptions{Sync: p.store.use != forTimers})
 }
 
 // Batch is a set of changes to a partition that are committed together. One goroutine at a time may
@@ -158,9 +156,11 @@ type Batch struct {
 }
 
 // NewBatch returns an empty batch.
-func (p *Partition) NewBatch() *Batch {
+func (p *Partition) NewBatch() *Batch { return newBatch(p, dbOf(p.store).NewBatch()) }
+
+func newBatch(p *Partition, b *pebble.Batch) *Batch {
 	key := append(make([]byte, 0, 128), kindRecord)
-	return &Batch{p: p, b: dbOf(p.store).NewBatch(), key: append(key, p.id[:]...)}
+	return &Batch{p: p, b: b, key: append(key, p.id...)}
 }
 
 // Set sets the value of a key. A nil value deletes the key. Errors are returned by Commit.

@@ -64,7 +64,7 @@ func commit(t *testing.T, s *Store, from, to int) {
 // again. So the store must repeat writes for which a full disk had no room.
 func TestTheStoreWorksAfterAFullDisk(t *testing.T) {
 	fs := &failingFS{FS: vfs.NewMem()}
-	s, err := openStore("offsets", fs, nil, func(err error) { t.Error(err) })
+	s, err := openStore(forOffsets, "offsets", fs, nil, func(err error) { t.Error(err) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestTheStoreWorksAfterAFullDisk(t *testing.T) {
 func TestAFailingDiskIsReportedOnce(t *testing.T) {
 	fs := &failingFS{FS: vfs.NewMem()}
 	faults := make(chan error, 10)
-	s, err := openStore("offsets", fs, nil, func(err error) { faults <- err })
+	s, err := openStore(forOffsets, "offsets", fs, nil, func(err error) { faults <- err })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func TestAFullDiskWhileTheStoreIsCreated(t *testing.T) {
 		fs := &failingFS{FS: vfs.NewMem()}
 		fs.err.Store(&full)
 		fs.spared.Store(spared)
-		s, err := openStore("offsets", fs, nil, func(err error) { t.Error(err) })
+		s, err := openStore(forOffsets, "offsets", fs, nil, func(err error) { t.Error(err) })
 		if err == nil {
 			if spared == 0 {
 				t.Error("the store was created without a write")
@@ -143,7 +143,7 @@ func TestAFullDiskWhileTheStoreIsCreated(t *testing.T) {
 // waits for a call that runs. If that call waits for room on the disk, Close ends it.
 func TestSyncAppliedWhileTheStoreIsClosed(t *testing.T) {
 	fs := &failingFS{FS: vfs.NewMem()}
-	s, err := openStore("offsets", fs, nil, func(err error) { t.Error(err) })
+	s, err := openStore(forOffsets, "offsets", fs, nil, func(err error) { t.Error(err) })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,6 +61,8 @@ type Result struct {
 	Batch Header
 	// Rewritten means that Batch is a new batch: it was converted, recompressed or renumbered.
 	Rewritten bool
+	// LacksOwnHeaders means that the records were read, and that no name of a header begins with "kraftgo.".
+	LacksOwnHeaders bool
 }
 
 // timeRange returns the earliest and the latest time that a record may have.
@@ -258,7 +260,7 @@ func (o *Options) checkPlain(h Header, plain []byte, codec compress.Codec, conve
 		return Result{}, o.refuseRecords(h, plain)
 	}
 	if s.inOrder && !convert {
-		return Result{Batch: o.stamp(h, latest)}, nil
+		return Result{Batch: o.stamp(h, latest), LacksOwnHeaders: !s.ownHeader}, nil
 	}
 	return o.rewrite(h, plain, codec, s.inOrder, latest)
 }

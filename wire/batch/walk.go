@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -17,7 +18,12 @@ type summary struct {
 	inOrder bool
 	// nullKey means that a record has no key.
 	nullKey bool
+	// ownHeader means that the headers of a record have ownHeaderPrefix, in a name or a value.
+	ownHeader bool
 }
+
+// ownHeaderPrefix begins the names of the headers that have a meaning for kraftgo.
+var ownHeaderPrefix = []byte("kraftgo.")
 
 // walk checks the uncompressed records of a batch as strictly as an [Iterator], and summarises
 // them. The parameter base is the time to which their timestamp deltas are added.
@@ -71,6 +77,7 @@ func walk(plain []byte, count int32, base wire.Timestamp) (s summary, err error)
 			if headerCount, p = varintAt(body, p); !headersFit(body, p, headerCount) {
 				return s, fmt.Errorf("%w: record %d does not parse", ErrRecords, i)
 			}
+			s.ownHeader = s.ownHeader || bytes.Contains(body[p:], ownHeaderPrefix)
 		}
 		s.inOrder = s.inOrder && offsetDelta == i
 		s.nullKey = s.nullKey || keyLen < 0

@@ -33,6 +33,7 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 	segmentAge := max(1, number("segment.ms"))
 	var compaction *storage.Compaction
 	isTiered := control.IsTiered(m, topic)
+	isSchedule := control.TargetOf(m, topic) != ""
 	if slices.Contains(policies, "compact") && !isTiered { // a default of the brokers or a mirror can bring these together
 		ratio, _ := strconv.ParseFloat(s.TopicText(m, topic, "min.cleanable.dirty.ratio"), 64)
 		compaction = &storage.Compaction{
@@ -55,6 +56,7 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 			SegmentBytes: int32(number("segment.bytes")), SegmentAge: config.Milliseconds(segmentAge),
 			IndexInterval: int32(max(1, number("index.interval.bytes"))), IndexBytes: int32(min(max(number("segment.index.bytes"), minIndexBytes), math.MaxInt32/2)),
 			RetentionBytes: retentionBytes(number("retention.bytes")), RetentionAge: retentionAge(number("retention.ms")), KeepOld: !deletes || s.IsPausedByRestore(m),
+			IsHeld:               isSchedule,
 			Compaction:           compaction,
 			FileDeleteDelay:      config.Milliseconds(max(1, number("file.delete.delay.ms"))),
 			ProducerIDExpiration: config.Milliseconds(s.Int(m, "producer.id.expiration.ms")),
@@ -70,6 +72,7 @@ func TopicSettings(s control.Settings, m *metadata.Image, topic string) replica.
 			TimestampBeforeMs: number("message.timestamp.before.max.ms"), TimestampAfterMs: number("message.timestamp.after.max.ms"),
 			Codec: codec, Level: level, Compact: slices.Contains(policies, "compact"), Delete: deletes, IsInternal: control.InternalTopic(topic), IsTiered: isTiered, Mirror: control.MirrorOf(m, topic),
 			ViaBucket:         !control.InternalTopic(topic) && strings.EqualFold(strings.TrimSpace(s.TopicText(m, topic, config.ReplicationBucketEnable)), "true"),
+			IsSchedule:        isSchedule,
 			Validation:        replica.Validation{schemaRule(m, topic, "key"), schemaRule(m, topic, "value")},
 			ThrottledLeader:   replication.ParseThrottled(s.TopicText(m, topic, "leader.replication.throttled.replicas"), s.Broker),
 			ThrottledFollower: replication.ParseThrottled(s.TopicText(m, topic, "follower.replication.throttled.replicas"), s.Broker),

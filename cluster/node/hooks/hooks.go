@@ -27,6 +27,7 @@ type Hooks struct {
 	TuneQuorum  func(*quorum.Options)     // changes how the quorum is opened
 	TuneDisk    func(*disk.Options)       // changes how the log directory is opened
 	OpenOffsets func() (*kv.Store, error) // opens the store of the offsets
+	OpenTimers  func() (*kv.Store, error) // opens the store of the timers
 	Applied     func(*metadata.Image)     // called with every new image of the metadata
 	// OpenBucket takes the place of [bucket.Open].
 	OpenBucket func(address, keyFile string) (*bucket.Bucket, error)

@@ -84,7 +84,7 @@ type connectionKey struct {
 	// until WriteTxnMarkers has written the markers of the last one. [Client.Shares] uses the key of
 	// ShareFetch.
 	apiKey wire.APIKey
-	lane   lane // if it is set, the connection is used only by [Client.callOn]
+	lane   lane // if it is set, the connection is used only by [Client.callOn] or [Client.Deliver]
 }
 
 // NewClient returns a client. It can call other brokers at once, and this broker after [NewServer]

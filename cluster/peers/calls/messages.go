@@ -45,6 +45,7 @@ const (
 	callVitals
 	callCheckDisks
 	callLevel // release 0.7 does not know it
+	callDeliver
 )
 
 // The codes of errors between brokers.

@@ -47,7 +47,8 @@ type lane int
 
 const (
 	reachLane       lane = 1
-	firstLinkLane        = reachLane + 1
+	deliveryLane         = reachLane + 1
+	firstLinkLane        = deliveryLane + 1
 	firstVitalsLane      = firstLinkLane + control.Lanes
 )
 

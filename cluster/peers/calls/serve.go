@@ -109,3 +109,12 @@ func (c *Client) Shares(ctx context.Context, b *metadata.BrokerInfo, request []b
 	}
 	return connection.Call(ctx, callShares, request)
 }
+
+// Deliver sends due timers to the leader of their target, and returns the response. Package schedules defines both.
+func (c *Client) Deliver(ctx context.Context, b *metadata.BrokerInfo, request []byte) ([]byte, error) {
+	connection, err := c.connectionTo(connectionKey{Target: Target{b.Directory, b.Internal}, lane: deliveryLane})
+	if err != nil {
+		return nil, err
+	}
+	return connection.Call(ctx, callDeliver, request)
+}

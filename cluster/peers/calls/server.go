@@ -85,6 +85,8 @@ type ServerOptions struct {
 	Backup func(ctx context.Context, request []byte) ([]byte, error)
 	// Shares serves a call of [Client.Shares].
 	Shares func(ctx context.Context, request []byte) ([]byte, error)
+	// Deliver serves a call of [Client.Deliver].
+	Deliver func(ctx context.Context, request []byte) ([]byte, error)
 }
 
 // Server serves the calls of other brokers. It is an [rpc.Handler], and any goroutine may use it.
@@ -166,6 +168,8 @@ func (s *Server) serve(ctx context.Context, m rpc.Method, body []byte) ([]byte, 
 		return s.opts.Backup(ctx, body)
 	case callRegistry:
 		return s.opts.Registry(ctx, body)
+	case callDeliver:
+		return s.opts.Deliver(ctx, body)
 	case callShares:
 		return s.opts.Shares(ctx, body)
 	case callVitals:

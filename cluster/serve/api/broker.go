@@ -22,6 +22,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/remote/bucketlink"
 	"github.com/kraftgo/kraftgo/cluster/report/problems"
 	"github.com/kraftgo/kraftgo/cluster/security/tlskeys"
+	"github.com/kraftgo/kraftgo/cluster/serve/schedules"
 	"github.com/kraftgo/kraftgo/cluster/serve/shares"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/annotation"
@@ -63,6 +64,7 @@ type Broker struct {
 	Groups             Groups
 	Transactions       Transactions
 	Shares             *shares.Service
+	Schedules          *schedules.Service
 	Mirrors            MirrorServer   // nil: requests about mirrors are ignored, as Kafka does
 	GroupMemory        *listen.Budget // limits the memory for members of groups; nil: no limit
 	Bounds             *bounds.Ledger // limits what clients make this broker keep; nil: no limit

@@ -71,8 +71,11 @@ func (b *Broker) creatableTopics(r *listen.Request, m *message.CreateTopicsReque
 	}
 	mayAll := b.mayClusterQuietly(r, auth.Create)
 	for _, t := range m.Topics {
-		if mayAll || occurrences[t.Name] > 1 || b.may(r, auth.Create, auth.Topic, t.Name) {
-			topics = append(topics, newTopicOf(t))
+		n := newTopicOf(t)
+		mayCreate := mayAll || occurrences[t.Name] > 1 || b.may(r, auth.Create, auth.Topic, t.Name)
+		// A schedule topic keeps its target from growing and from being deleted.
+		if target := n.Target(); mayCreate && (target == "" || b.may(r, auth.Alter, auth.Topic, target)) {
+			topics = append(topics, n)
 		} else {
 			denied = append(denied, t.Name)
 		}

@@ -92,6 +92,9 @@ func (b *Broker) resolveDeletion(topic string, n wire.Partition, before wire.Off
 	if before < 0 || before > high {
 		return nil, 0, wire.ErrOffsetOutOfRange
 	}
+	if p.Settings().IsSchedule && before > max(p.Log().HeldFrom(), p.Log().Start()) { // it would delete a pending timer
+		return nil, 0, wire.ErrPolicyViolation
+	}
 	return p, before, wire.ErrNone
 }
 

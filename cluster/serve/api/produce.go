@@ -189,10 +189,11 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 	}
 	o := validationOptions(partition, s, version, now, &p.errorsLeft)
 	result, refusal := batch.Validate(q.Records, &o)
-	if refusal == nil && s.Validation.IsOn() {
-		refusal = p.broker.Registry.Validate(registry.Batch{
-			Topic: partition.Name.Topic, Rules: &s.Validation, Records: result.Batch, MaxRecordBytes: o.MaxPlainBytes, ErrorsLeft: &p.errorsLeft, Client: p.request,
-		})
+	if refusal == nil {
+		refusal = p.checkTimers(partition, &result)
+	}
+	if refusal == nil {
+		refusal = p.checkSchemas(partition.Name.Topic, s, result.Batch)
 	}
 	if refusal != nil {
 		p.refusals[i] = refusal
@@ -214,6 +215,16 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 	p.broker.Metrics.ProducedBytes.Add(float64(len(result.Batch)))
 	p.appending = i
 	partition.Append(wait, i, acks, storage.Append{Batches: result.Batch, Guard: guard, AwaitsEarlierBatches: true, Gate: p})
+}
+
+// checkSchemas validates a batch by the settings of a topic.
+func (p *produce) checkSchemas(topic string, s *replica.Settings, records batch.Header) *batch.Refusal {
+	if !s.Validation.IsOn() {
+		return nil
+	}
+	return p.broker.Registry.Validate(registry.Batch{
+		Topic: topic, Rules: &s.Validation, Records: records, MaxRecordBytes: maxPlainBytes(s.MaxMessageBytes), ErrorsLeft: &p.errorsLeft, Client: p.request,
+	})
 }
 
 // validationOptions returns how a partition with some settings checks a batch.

@@ -40,6 +40,7 @@ func (d *simDisk) prepareStart(x *simNode, n *simProcess, h *hooks.Hooks) {
 	maps.Copy(n.Config.Settings, d.settings)
 	n.Config.Settings["log.dirs"] = x.logDirs()[1]
 	h.OpenOffsets = mount.OpenOffsets
+	h.OpenTimers = mount.OpenTimers
 	h.MeasureRoom = mount.Measure
 	h.TuneDisk = func(o *disk.Options) {
 		o.FS = mount.LogDirectory(o.Dir)

@@ -40,6 +40,7 @@ var (
 	BucketReplication = Kind{"bucket-replication", "replication through the bucket", "records cross racks directly meanwhile; check cluster.replication.bucket.url, and that the broker may read, write, list and delete there"}
 
 	Mirrors     = Kind{"mirrors", "mirroring", "'kraftgo mirror status' shows the mirrors"}
+	Timers      = Kind{"timers", "scheduled delivery", "'kraftgo topic describe' shows the timers of a schedule topic; see 'kraftgo manual scheduling'"}
 	DeadLetters = Kind{"dead-letters", "the writing of dead letters", "the broker's log names the group and the cause"}
 
 	TLSKeys     = Kind{"tls-keys", "the reloading of TLS keys", "correct the files before you restart the broker"}

@@ -52,12 +52,15 @@ func Record(topic string, key, value []byte) *Decoded {
 	return d
 }
 
-// Marker decodes the record that ends a transaction. It returns nil for other control
-// records.
+// Marker decodes the record that ends a transaction, and names the step of a schedule topic. It
+// returns nil for other control records.
 func Marker(key, value []byte) *Decoded {
 	var k record.ControlRecordTypeSchema
 	var v record.EndTxnMarker
 	kind, err := batch.ParseControlKey(key)
+	if err == nil && kind == batch.ControlScheduleStep {
+		return &Decoded{Name: "ScheduleStep", Key: marshal(struct{ Type batch.ControlType }{kind}), Value: marshal(value)}
+	}
 	if err != nil || !kind.EndsTransaction() {
 		return nil
 	}

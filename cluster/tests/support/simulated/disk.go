@@ -69,6 +69,9 @@ func (m Mount) HasEnded() bool { return m.ended.Load() }
 // OpenOffsets opens the store of the coordinators.
 func (m Mount) OpenOffsets() (*kv.Store, error) { return kv.OpenFS("/offsets", m.offsets) }
 
+// OpenTimers opens the store of the schedule topics.
+func (m Mount) OpenTimers() (*kv.Store, error) { return kv.OpenTimersFS("/timers", m.offsets) }
+
 // LogDirectory makes a directory, and returns the file system through which the process uses it.
 func (m Mount) LogDirectory(dir string) vfs.FS {
 	makeDurably(m.files, dir)
