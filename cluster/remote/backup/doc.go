@@ -70,7 +70,7 @@
 // knows nothing yet. The controller finds in the point's internal topics how open transactions end, and
 // where groups were. It gives the groups their positions, and then creates the topic, with the filled
 // replicas in sync. So no client sees a part of it, and elections and moves need not know of restores.
-// The horizon waits for a restore, as it does for a mark.
+// The horizon waits for a restore, as it does for a mark. A schedule topic is created paused (schedules.go).
 //
 // # Tiered topics
 //

@@ -106,7 +106,8 @@ func (s *Service) list(m *metadata.Image, q *backupstatus.Request, by Caller) (a
 			return
 		}
 		shown := s.describeRestore(r)
-		if !by.MayAlter { // these name groups, producers and the bucket
+		if !by.MayAlter { // these name groups, producers, other topics and the bucket
+			shown.PausedTarget, shown.Schedules = "", nil
 			if shown.SkippedGroups, shown.Aborted = nil, nil; shown.Problem != "" {
 				shown.Problem = "the reason needs the permission alter on the cluster"
 			}

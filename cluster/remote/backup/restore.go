@@ -107,7 +107,7 @@ func (r *Restore) Run(ctx context.Context) error {
 	if err := r.await(ctx, func(m *metadata.Image) bool { return !IsRestoring(m) }, "this node has its records, and waits for the restore on the others"); err != nil {
 		return err
 	}
-	r.Log.Warn("the cluster is restored, with the users and ACLs of its point, also those that were revoked since. Mirrors are paused. So are retention and the expiry of offsets, "+
+	r.Log.Warn("the cluster is restored, with the users and ACLs of its point, also those that were revoked since. Mirrors are paused. So are retention, the expiry of offsets and schedule topics, "+
 		"until 'kraftgo config unset brokers cluster.restore.paused'", "point", p.Name.Number, "time", p.Name.At())
 	return nil
 }

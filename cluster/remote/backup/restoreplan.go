@@ -90,6 +90,9 @@ func PlanRestore(ctx context.Context, n Node, start Start) ([]metadata.Record, e
 	if err := note.Scope.check(content.Records, note.IsTakeOver); err != nil {
 		return nil, err
 	}
+	schedules := schedulesIn(content.Records)
+	note.Scope.addSchedules(schedules)
+	warnOfSchedules(n.Log, schedules, note.Scope, p.Name.IsExact)
 	if empty := note.Scope.emptyTopics(content.Records); empty != nil {
 		n.Log.Warn("the topics that were not chosen are restored without their records", "count", len(empty), "topics", strings.Join(empty[:min(len(empty), maxListed)], ","))
 	}

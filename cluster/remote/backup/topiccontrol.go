@@ -209,7 +209,7 @@ func (c *topicControl) create(ctx context.Context, answers map[wire.BrokerID]*re
 func (s *Service) describeRestore(r *topicRestore) backupstatus.TopicRestore {
 	out := backupstatus.TopicRestore{
 		ID: r.ID.String(), Topic: r.Name, From: r.From, Point: describePoint(r.Point), BeganAt: r.BeganAt, State: r.State, Problem: r.Failure,
-		IsIncomplete: r.IsIncomplete, Changed: r.Changed, Outcome: r.Outcome,
+		IsIncomplete: r.IsIncomplete, Changed: r.Changed, PausedTarget: r.PausedTarget, Schedules: r.Schedules, Outcome: r.Outcome,
 	}
 	if j := s.job(r.ID); j != nil && r.State == backupstatus.Running {
 		j.mu.Lock()

@@ -47,6 +47,10 @@ type topicRestore struct {
 	Before       bucket.PointName `json:"before,omitzero"`
 	IsIncomplete bool             `json:"incomplete,omitempty"`
 
+	// These are those of [backupstatus.TopicRestore].
+	PausedTarget string   `json:"pausedTarget,omitempty"`
+	Schedules    []string `json:"schedules,omitempty"`
+
 	BeganAt time.Time                 `json:"beganAt"`
 	Changed map[string]string         `json:"changed,omitempty"`
 	State   backupstatus.RestoreState `json:"state"`
@@ -210,6 +214,9 @@ func (s *Service) planRestore(ctx context.Context, m *metadata.Image, q *backups
 	}
 	if _, ok := q.Settings[config.RemoteStorageEnable]; ok {
 		delete(r.Settings, metadata.TieredByDefaultKey)
+	}
+	if err := r.planSchedule(m, q.Settings); err != nil {
+		return nil, err
 	}
 	maps.Copy(r.Settings, q.Settings)
 	maps.DeleteFunc(r.Changed, func(name, _ string) bool { _, ok := q.Settings[name]; return ok })

@@ -110,6 +110,10 @@ type TopicRestore struct {
 	IsIncomplete bool `json:"incomplete,omitempty"`
 	// Changed has the settings that differ from the original's, though the request has not asked for that.
 	Changed map[string]string `json:"changedSettings,omitempty"`
+	// PausedTarget is the target of a schedule topic that is restored in the state paused.
+	PausedTarget string `json:"pausedTarget,omitempty"`
+	// Schedules has the schedule topics whose target the topic is.
+	Schedules []string `json:"schedules,omitempty"`
 
 	// These are the bytes that all replicas read, while it runs.
 	DoneBytes  int64 `json:"doneBytes,omitempty"`

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -205,8 +204,8 @@ func printRestore(c *cli.Context, r *backupstatus.TopicRestore, o backupstatus.T
 	if r.HasOldPositions {
 		output.PrintNote(c, "groups may read some records again: the backup may lack their last commits")
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.Changed)) {
-		output.PrintNote(c, "the copy has %s=%s, so that its old records stay", name, r.Changed[name])
+	if retention := r.Changed["retention.ms"]; retention != "" {
+		output.PrintNote(c, "the copy has retention.ms=%s, so that its old records stay", retention)
 	}
 	if o.Settings["retention.ms"] == "" && r.Changed["retention.ms"] == "" {
 		output.PrintNote(c, "its retention deletes the records that have expired meanwhile; retention.ms=-1 keeps them")
@@ -226,6 +225,7 @@ func printRestore(c *cli.Context, r *backupstatus.TopicRestore, o backupstatus.T
 	if len(r.SkippedGroups) > 0 {
 		output.PrintNote(c, "these groups have another type by now, and got no positions: %s", strings.Join(r.SkippedGroups, ", "))
 	}
+	noteSchedules(c, r, c.Command.Name == "undelete" && !r.IsIncomplete && r.MissingCount == 0)
 	return err
 }
 
