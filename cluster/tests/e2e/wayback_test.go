@@ -42,6 +42,21 @@ func TestTheWayBackExcludesTheSettingsThatKafkaRefuses(t *testing.T) {
 	}
 }
 
+// Kafka would keep the timers of a schedule topic as ordinary records, and never deliver them.
+func TestTheWayBackExcludesScheduleTopics(t *testing.T) {
+	t.Parallel()
+	properties, err := config.ReadProperties(strings.NewReader(wayBackProperties(t)), "mm2.properties")
+	if err != nil {
+		t.Fatal(err)
+	}
+	excluded := regexp.MustCompile("^(" + strings.Join(config.SplitList(properties["kraftgo->kafka.topics.exclude"]), "|") + ")$")
+	for topic, want := range map[string]bool{config.SchedulePrefix + "orders": true, "__consumer_offsets": true, "orders": false, "schedules": false} {
+		if got := excluded.MatchString(topic); got != want {
+			t.Errorf("topics.exclude matches %s: %v, want %v", topic, got, want)
+		}
+	}
+}
+
 // With the manual's file, a topic that has kraftgo's own settings arrives in Apache Kafka with its
 // partitions and its compaction, and without its aborted records.
 func TestClientMirrorMakerLeadsBackToKafka(t *testing.T) {
@@ -61,7 +76,7 @@ func TestClientMirrorMakerLeadsBackToKafka(t *testing.T) {
 	defer here.Close()
 	settings := map[string]*string{"cleanup.policy": new("compact"), "message.format.version": new("2.8"), "message.downconversion.enable": new("false")}
 	for _, k := range config.All(config.Topic) {
-		if k.Default != "" && settings[k.Name] == nil {
+		if k.Default != "" && settings[k.Name] == nil && !strings.HasPrefix(k.Name, "kraftgo.schedule.") { // only a schedule topic takes those
 			settings[k.Name] = &k.Default
 		}
 	}
