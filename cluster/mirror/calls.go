@@ -45,7 +45,7 @@ const (
 	callTimeout = 3 * time.Second
 )
 
-// call is a request of the controller to a broker.
+// call is a request of the controller to a broker. The leader of a schedule topic sends callStatus too.
 type call struct {
 	Kind       callKind                 `json:"Kind"`
 	Index      wire.Index               `json:"Index"` // of the metadata that the broker must have

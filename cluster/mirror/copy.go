@@ -113,6 +113,7 @@ type partitionCopy struct {
 
 	audit  auditState
 	epochs sourceEpochs
+	steps  stepGate // only of a schedule topic
 }
 
 func newPartitionCopy(p *replica.Partition, epoch wire.LeaderEpoch, sourceID wire.TopicID) *partitionCopy {
@@ -128,7 +129,8 @@ func newPartitionCopy(p *replica.Partition, epoch wire.LeaderEpoch, sourceID wir
 func (c *partitionCopy) distrust() {
 	c.isVerified, c.skipTo, c.unsure, c.silentSince = false, 0, nil, time.Time{}
 	c.end = c.partition.Log().End()
-	c.earlierStable = 0 // the next leader's high watermark may still be below a marker that it has
+	c.earlierStable = 0  // the next leader's high watermark may still be below a marker that it has
+	c.steps = stepGate{} // the source may have other steps at these offsets
 	c.version++
 }
 
@@ -175,7 +177,7 @@ func (c *partitionCopy) fetchOffset() wire.Offset {
 	return c.end
 }
 
-// isHeld reports whether the partition must wait for its replicas, or for a note in the metadata.
+// isHeld reports whether the partition must wait for its replicas, for a note in the metadata, or for its target.
 func (c *partitionCopy) isHeld() bool {
 	if c.windowBytes >= windowBytes {
 		if c.partition.HighWatermark() < c.windowMark {
@@ -183,7 +185,7 @@ func (c *partitionCopy) isHeld() bool {
 		}
 		c.windowMark, c.windowBytes = c.end, 0
 	}
-	return c.audit.holdsCopy() || c.epochs.holdsCopy()
+	return c.audit.holdsCopy() || c.epochs.holdsCopy() || c.steps.holdsCopy()
 }
 
 // handleOutOfRange handles a fetch from outside the source's log, which has the offsets [start, end).
@@ -242,6 +244,14 @@ func (c *partitionCopy) handleResponse(a *kmsg.FetchResponseTopicPartition, sent
 	if len(list) > 0 && list[0].BaseOffset() < c.end {
 		c.diverge("the source has other records: the copy ends at offset %d, within a batch of the source", c.end)
 		return 0
+	}
+	if c.partition.Settings().IsSchedule {
+		count, size, err := c.steps.admit(list)
+		if err != nil {
+			c.fail(err.Error())
+			return 0
+		}
+		m.Batches, list = m.Batches[:size], list[:count]
 	}
 	if (isDoubtful || hasGap(list, max(c.end, m.Begin))) && !c.mayPassGap(isDoubtful) {
 		c.distrust()
@@ -340,6 +350,10 @@ func (c *partitionCopy) verify(list []batch.Header, m *replica.Mirrored) (fits, 
 // offsets of the gap. One that goes on at the source is opened again by its next batch.
 func (c *partitionCopy) skipDeleted(first wire.Offset, hasBatches bool) bool {
 	log := c.partition.Log()
+	if c.partition.Settings().IsSchedule { // the gap may hide that timers here were delivered or canceled
+		c.stop(false, "the source has deleted the records from offset %d to %d before they were copied; delete this schedule topic here, so that its pending timers are copied again", c.end, first-1)
+		return false
+	}
 	markers, err := abortMarkers(log, c.end)
 	if !c.followsDeletes && !c.isScratch() || err != nil || c.end+wire.Offset(len(markers)) > first {
 		c.stop(false, "the source has deleted the records from offset %d to %d before they were copied; with --follow-deletes, the mirror would go on without them", c.end, first-1)
@@ -458,7 +472,7 @@ func (c *partitionCopy) noteProgress(sentAt time.Time) {
 // sends none below its end may be throttled, or wait for a slow store. Kafka before 4.0 can also have removed
 // the last batches of a compacted log. Only a later batch tells these cases apart, so nothing is skipped.
 func (c *partitionCopy) noteSilence() {
-	if c.sourceEnd < c.end || c.isVerified && c.sourceEnd == c.end {
+	if c.sourceEnd < c.end || c.isVerified && c.sourceEnd == c.end || c.steps.held != nil {
 		c.silentSince = time.Time{}
 	} else if c.silentSince.IsZero() {
 		c.silentSince = time.Now()
@@ -492,6 +506,9 @@ func silenceText(from, end wire.Offset, isCompacted bool) string {
 // followStart deletes the records that the source has deleted, if the mirror may.
 func (c *partitionCopy) followStart() {
 	start := min(c.sourceStart, c.partition.HighWatermark())
+	if c.partition.Settings().IsSchedule { // the steps that free these timers may not be copied yet
+		start = min(start, c.partition.Log().HeldFrom())
+	}
 	if start <= c.partition.Log().Start() {
 		return
 	}
@@ -518,7 +535,7 @@ func (c *partitionCopy) describe(s *partitionStatus) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.SourceEnd, s.IsVerified, s.IsAuditDue, s.IsAudited = c.sourceEnd, c.isVerified, c.audit.isDue(), c.audit.isClean()
-	s.Problem = cmp.Or(c.trouble.lasting(), c.silence())
+	s.Problem = cmp.Or(c.trouble.lasting(), c.steps.trouble.lasting(), c.silence())
 	s.AuditFailure = c.audit.failure
 	if !c.skippedAt.IsZero() {
 		s.MillisSinceGap = max(time.Since(c.skippedAt).Milliseconds(), 1)

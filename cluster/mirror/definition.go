@@ -28,6 +28,8 @@ var (
 	stoppedKey      = annotation.Stopped.Key
 	sourceEpochsKey = annotation.SourceEpochs.Key
 	unawaitedKey    = annotation.UnawaitedPartitions.Key
+
+	stateBeforePauseKey = annotation.StateBeforePause.Key
 )
 
 // The values of switchKey.

@@ -45,6 +45,11 @@
 // and then has them aborted. The change that makes a topic writable also moves its leader epochs to the next
 // range, so no leader appends a copied batch after it.
 //
+// # Schedule topics
+//
+// One is copied only with its target (schedules.go), and both become writable in one change (scheduleswitch.go).
+// Until then the copy delivers nothing, and it never confirms a delivery that the target's copy lacks (steps.go).
+//
 // # What if
 //
 //   - the controller fails during a cut-over: the topics stay frozen, and the repeated request goes on;

@@ -14,6 +14,7 @@ import (
 
 // failOver makes the topics writable with what they have.
 func (a *attempt) failOver() bool {
+	a.warnOfRepeatedTimers()
 	if a.warnOfOldSchemas(); a.request.DryRun {
 		statuses, ok := a.ask(callStatus)
 		ok = ok && a.settleOffsets(statuses)

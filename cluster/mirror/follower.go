@@ -134,13 +134,15 @@ type link struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	unrouted   chan struct{} // signalled when a partition may need a route
+	heldAtStep chan struct{} // signalled while a partition waits for its target; see stepGate
 	running    sync.WaitGroup
 }
 
 func startLink(f *follower, d *definition, s *source) *link {
-	l := &link{follower: f, definition: d, source: s, unrouted: make(chan struct{}, 1)}
+	l := &link{follower: f, definition: d, source: s, unrouted: make(chan struct{}, 1), heldAtStep: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancel(f.service.ctx)
 	f.service.running.Go(func() {
+		l.running.Go(l.releaseSteps)
 		pullers := map[int32]*puller{}
 		for l.ctx.Err() == nil {
 			sleep(l.ctx, l.route(pullers), l.unrouted)

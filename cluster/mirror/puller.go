@@ -182,6 +182,9 @@ func (p *puller) nextFetch() (request *kmsg.FetchRequest, hasIDs, isHolding bool
 		isOwn := c.puller == p && !c.isReleased
 		_, isUnchecked := c.epochToCheck() // it has got a new route since checkEpochs
 		isHeld := isOwn && (isUnchecked || c.isHeld())
+		if isOwn && c.steps.holdsCopy() {
+			signal(p.link.heldAtStep)
+		}
 		offset, epoch, version := c.fetchOffset(), c.route.epoch, c.version
 		c.mu.Unlock()
 		t := fetchedTopic{name.Topic, c.sourceID}

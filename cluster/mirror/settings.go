@@ -234,6 +234,9 @@ func (w *reconciler) followSettings(ctx context.Context, d *definition, src *sou
 				}
 				more = append(more, setValues(m, noteResource(name), map[string]string{auditKey: listText(all)})...)
 			}
+			if refusal == nil {
+				more = append(more, pauseNoteRecords(m, name, values)...)
+			}
 			if records, changed = append(records, more...), append(changed, name); refusal != nil {
 				f.notCarried = append(f.notCarried, mirrors.Omitted{Kind: "setting", Name: name, Reason: refusal.Message})
 			}

@@ -83,8 +83,11 @@ func (w *reconciler) readEnds(ctx context.Context, d *definition, src *source) e
 	}
 	if s.ends == nil {
 		forward := *d
-		forward.Reverse = false // then it asks the source nothing, and cannot fail
-		chosen, _ := w.service.selectTopics(ctx, m, &forward, src, all)
+		forward.Reverse = false // then it asks the source only about new schedule topics
+		chosen, err := w.service.selectTopics(ctx, m, &forward, src, all)
+		if err != nil {
+			return err
+		}
 		s.ends, names = map[string][]wire.Offset{}, namesOf(readOnlyTopics(m, w.name))
 		for _, t := range slices.Concat(chosen.fresh, chosen.incomplete) {
 			names = append(names, t.name)

@@ -75,6 +75,7 @@ func (w *reconciler) switchTopics(ctx context.Context, q *mirrors.Request, by Ca
 }
 
 func (a *attempt) chooseTopics() bool {
+	a.request.Topics = withPartners(a.service.image(), a.name, a.request.Topics)
 	a.topics, a.err = chooseTopics(a.service.image(), a.request)
 	a.topics = slices.DeleteFunc(a.topics, topic.isWritable)
 	return a.err == nil
@@ -141,8 +142,16 @@ func (a *attempt) cutOver() bool {
 	if _, err := a.committedHere(a.ctx, namesOf(a.topics)); !a.check(err) { // the source is asked for these groups too
 		return false
 	}
+	schedules, err := src.settingsOfSchedules(a.ctx, namesOf(a.topics)) // before the quiet time, which must follow their pause
+	if !a.check(err) {
+		return false
+	}
+	quiet := cmp.Or(a.request.Quiet, defaultQuiet)
+	if len(schedules) > 0 {
+		quiet = max(quiet, minScheduleQuiet)
+	}
 	first, err := src.sample(a.ctx, d, a.topics, &a.offsets)
-	quietUntil := time.Now().Add(cmp.Or(a.request.Quiet, defaultQuiet))
+	quietUntil := time.Now().Add(quiet)
 	if !a.check(err) || !a.follow(auditsTask, settingsTask, accessTask, usersTask) {
 		return false
 	}
@@ -150,6 +159,7 @@ func (a *attempt) cutOver() bool {
 		return false
 	}
 	a.refuseRiskyDefaults() // the attempt goes on, so that a dry run also names the clients
+	a.refuseDelivering(schedules)
 	sleep(a.ctx, time.Until(quietUntil), nil)
 	last, err := src.sample(a.ctx, d, a.topics, &a.offsets)
 	if !a.check(err) {
@@ -164,6 +174,7 @@ func (a *attempt) cutOver() bool {
 	}
 	a.findRepeatedRecords(&last)
 	a.warnOfLostRights()
+	a.warnOfPausedSchedules()
 	// A dry run copies the offsets too, as the mirror does all the time. Only that shows which groups refuse them.
 	// But other topics may lack the results of these groups, and may yet be failed over.
 	isTrial := len(a.request.Topics) > 0
@@ -173,7 +184,8 @@ func (a *attempt) cutOver() bool {
 	// The source may get a record at any time. So the last check is made when nothing is copied any more.
 	if a.freeze() && a.isComplete(callSettle, &last) {
 		again, err := src.sample(a.ctx, d, a.topics, &a.offsets)
-		if a.check(err) && a.isQuiet(&again, &last) && a.hasAllPartitions(&again) && a.hasAllTopics(src) && (!isTrial || a.copyLastOffsets(&last, false)) && a.makeWritable(mirrors.StateCutOver, func(t topic) map[string]string {
+		if a.check(err) && a.isQuiet(&again, &last) && a.hasAllPartitions(&again) && a.hasAllTopics(src) && a.hasPausedSchedules(src) &&
+			(!isTrial || a.copyLastOffsets(&last, false)) && a.makeWritable(mirrors.StateCutOver, func(t topic) map[string]string {
 			ends := make([]wire.Offset, len(t.Partitions))
 			for i := range ends {
 				ends[i] = last.ends[wire.TopicPartition{Topic: t.Name, Partition: wire.Partition(i)}]
@@ -217,17 +229,24 @@ func (a *attempt) hasAllPartitions(s *sample) bool {
 	return true
 }
 
-// hasAllTopics reports whether the source has no further topic that a cut-over of all would leave behind.
+// hasAllTopics reports whether the source has no further topic that a cut-over of all would leave behind. For
+// a cut-over of some topics, only their schedule topics count.
 func (a *attempt) hasAllTopics(src *source) bool {
-	if len(a.request.Topics) > 0 {
-		return true
-	}
 	all, err := src.topics(a.ctx, nil)
 	if !a.check(err) {
 		return false
 	}
 	chosen, err := a.service.selectTopics(a.ctx, a.service.image(), a.definition, src, all)
-	if pending := slices.Concat(chosen.fresh, chosen.returning, chosen.incomplete); len(pending) > 0 {
+	pending := slices.Concat(chosen.fresh, chosen.returning, chosen.incomplete)
+	if len(a.request.Topics) > 0 {
+		pending = slices.DeleteFunc(pending, func(t *sourceTopic) bool { return !a.hasTopic(chosen.targets[t.name]) })
+	}
+	for _, p := range chosen.problems {
+		if a.hasTopic(p.topic) {
+			return a.refuse(p.text)
+		}
+	}
+	if len(pending) > 0 {
 		return a.wait("topic %s is new at the source, or not fully known there", pending[0].name)
 	}
 	return a.check(err)
@@ -449,7 +468,11 @@ func (a *attempt) makeWritable(state mirrors.State, more func(topic) map[string]
 			}
 			records = append(records, control.RaiseLeaderEpoch(t.Topic, wire.Partition(i), t.Partitions[i].LeaderEpoch.NextRange(false)))
 		}
+		if state == mirrors.StateCutOver {
+			records = append(records, resumeRecords(m, t)...)
+		}
 		values := more(t)
+		values[stateBeforePauseKey] = ""
 		for key := range t.note {
 			if strings.HasPrefix(key, sourceEpochsKey) {
 				values[key] = ""

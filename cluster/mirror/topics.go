@@ -28,11 +28,16 @@ type selection struct {
 	returning  []*sourceTopic // that exist here, and that a reversed mirror continues
 	incomplete []*sourceTopic // that the source reports with an error, or without partitions
 	notCarried []mirrors.Omitted
+	targets    map[string]string // of all schedule topics that the mirror does not have, by their names
+	problems   []problem         // see pairSchedules
 }
 
 // selectTopics decides what becomes of the source's topics. They are sorted by name in the result.
 func (s *Service) selectTopics(ctx context.Context, m *metadata.Image, d *definition, src *source, all sourceTopics) (out selection, err error) {
 	topics := d.topicChoice()
+	if out.targets, err = src.newSchedules(ctx, m, d.name, all); err != nil {
+		return out, err
+	}
 	var existing []*sourceTopic
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t, note := all[name], m.Config(noteResource(name))
@@ -41,7 +46,7 @@ func (s *Service) selectTopics(ctx context.Context, m *metadata.Image, d *defini
 		case isOwn || !isMirrorable(t):
 		case topics.isOfVendor(name):
 			out.omit(name, "it belongs to the source's vendor; --topics takes it")
-		case !topics.takes(name):
+		case !topics.takes(name) && !out.comesWithTarget(m, d.name, topics, name):
 		case t.code != wire.ErrNone || len(t.partitions) == 0:
 			out.incomplete = append(out.incomplete, t)
 		case m.Topic(name) == nil && note[control.MirrorKey] == d.name && note[control.MirrorWritableKey] != "": // deleted here after its cut-over
@@ -60,6 +65,7 @@ func (s *Service) selectTopics(ctx context.Context, m *metadata.Image, d *defini
 	if len(existing) > 0 {
 		err = s.selectReturning(ctx, m, d, src, existing, &out)
 	}
+	out.pairSchedules(m, d.name, topics, all)
 	return out, err
 }
 
@@ -128,7 +134,7 @@ func (w *reconciler) followTopics(ctx context.Context, d *definition, src *sourc
 	if err != nil {
 		return f, err
 	}
-	f.notCarried = chosen.notCarried
+	f.notCarried, f.problems = chosen.notCarried, chosen.problems
 	denied, err := src.deniedTopics(ctx, d, all)
 	if err != nil {
 		return f, err
@@ -139,15 +145,17 @@ func (w *reconciler) followTopics(ctx context.Context, d *definition, src *sourc
 		}
 	}
 	isLate := len(notedTopics(s.image(), w.name)) > 0 // offsets may have been copied without these topics
-	for rest := chosen.fresh; len(rest) > 0; {
-		n := 0
-		for partitions := 0; n < len(rest) && partitions < partitionsPerChange; n++ {
-			partitions += len(rest[n].partitions)
+	for _, rest := range chosen.inCreationOrder() {
+		for len(rest) > 0 {
+			n := 0
+			for partitions := 0; n < len(rest) && partitions < partitionsPerChange; n++ {
+				partitions += len(rest[n].partitions)
+			}
+			if err := w.createTopics(ctx, d, src, rest[:n], isLate, &f); err != nil {
+				return f, err
+			}
+			rest = rest[n:]
 		}
-		if err := w.createTopics(ctx, d, src, rest[:n], isLate, &f); err != nil {
-			return f, err
-		}
-		rest = rest[n:]
 	}
 	var refused []problem
 	before := s.image()
@@ -176,7 +184,9 @@ func (w *reconciler) followTopics(ctx context.Context, d *definition, src *sourc
 			}
 			records = append(records, raiseEpochs(t.Topic, there, false)...)
 			if len(there.partitions) > len(t.Partitions) {
-				more, refusal := control.CreatePartitions(m, control.TopicRules{MaxPartitions: maxPartitions - len(t.Partitions)}, control.NewPartitions{Name: name, Count: int32(len(there.partitions)), Seed: rand.Uint64()})
+				drains := drainRecords(m, d.name, name)
+				records = append(records, drains...)
+				more, refusal := control.CreatePartitions(m.With(drains...), control.TopicRules{MaxPartitions: maxPartitions - len(t.Partitions)}, control.NewPartitions{Name: name, Count: int32(len(there.partitions)), Seed: rand.Uint64()})
 				if records = append(records, withMirrorEpochs(more, there)...); refusal != nil {
 					refused = append(refused, problem{text: fmt.Sprintf("could not add the new partitions of topic %s: %s", name, refusal.Message), topic: name})
 				}
@@ -208,7 +218,7 @@ func (w *reconciler) createTopics(ctx context.Context, d *definition, src *sourc
 		var list []control.NewTopic
 		var sources []*sourceTopic
 		for _, t := range topics {
-			if theirs, ok := settings[t.name]; ok && m.Topic(t.name) == nil {
+			if theirs, ok := settings[t.name]; ok && m.Topic(t.name) == nil && mayBeginCopy(m, d.name, theirs.target()) {
 				q := control.NewTopic{Name: t.name, Partitions: int32(len(t.partitions)), Replicas: s.replicasFor(m, t), AllowFewerReplicas: true, ID: lifecycle.NewUUID(), Seed: rand.Uint64()}
 				values, _ := s.settingsFor(m, d, t.name, theirs, true)
 				for name, value := range values {

@@ -177,6 +177,8 @@ var (
 	SourceDefaults = JSON[map[string]string](&Kind{
 		Type: mirrored, Resource: "*", Key: "source.defaults", Effect: "defaults that would delete the topic's records may not be reported",
 	})
+	// StateBeforePause is the state that a schedule topic had before its source was paused. Other text counts as none.
+	StateBeforePause = &Kind{Type: mirrored, Resource: "*", Key: "schedule.state"}
 	// Aborted is a list of operate.MirrorTransaction.
 	Aborted = &Kind{Type: mirrored, Resource: "*", Key: "aborted", Layout: Prefix, Effect: mirrorPauses}
 )

@@ -36,6 +36,9 @@ follows no new ones. With --wait, start it before you stop the clients: it says 
 It also refuses while a default for retention or compaction deletes more here than at the source, since a tool that
 manages a topic may remove the override that protects it.
 
+A schedule topic and its target are always taken together. Pause the schedule topic at the source; the command resumes
+it here.
+
 If it is interrupted, topics may stay in the state switching: repeat it, or go back with 'kraftgo mirror resume'.`
 
 const failoverHelp = `Example:
