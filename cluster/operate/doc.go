@@ -6,7 +6,7 @@
 // imports only those in the lines above its own:
 //
 //	access, backups, fetch, mirrors, moves
-//	compare, groups
+//	compare, groups, timers
 //	health, queues, trim
 //	check, transactions
 //	bundle

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kraftgo/kraftgo/cluster/report/admincall"
@@ -38,4 +39,23 @@ func CallController[Q, A any](ctx context.Context, c *Client, doing string, call
 		return out, false, nil
 	}
 	return out, true, WrapError(doing, err)
+}
+
+// CallBroker sends q in a tagged field of DescribeCluster to a broker, or with [NoBroker] to any. The error is
+// [admincall.ErrAbsent] if the broker does not know the call.
+func CallBroker[Q, A any](ctx context.Context, c *Client, broker int32, call admincall.Call[Q, A], q Q) (none A, _ error) {
+	var to kmsg.Requestor = c.Kafka
+	if broker != NoBroker {
+		to = c.Kafka.Broker(int(broker))
+	}
+	request := kmsg.NewPtrDescribeClusterRequest()
+	call.Request.Set(&request.UnknownTags, q)
+	response, err := request.RequestWith(ctx, to)
+	if err == nil {
+		err = kerr.ErrorForCode(response.ErrorCode)
+	}
+	if err != nil {
+		return none, err
+	}
+	return call.Response.Get(&response.UnknownTags)
 }

@@ -15,7 +15,8 @@ import "github.com/kraftgo/kraftgo/wire"
 // Registry has a request to the schema registry (method, a space, URL, a line feed, body), and its response
 // (HTTP status, a space, body). The response has nothing else then. The same holds for Clients, which has a
 // query for the broker's clients and its report, as JSON, and for CheckRecord, which has a record and why the
-// validation of its topic would refuse it.
+// validation of its topic would refuse it. It also holds for Schedules, which has names of topics and the counts
+// of their timers, and for Timers, which has a query for the timers of a partition and a page of them.
 type DescribeClusterRequest struct {
 	IncludeClusterAuthorizedOperations bool
 	EndpointType                       int8   // v1+, default 1
@@ -25,6 +26,8 @@ type DescribeClusterRequest struct {
 	Registry                           string // tag 10002
 	Clients                            string // tag 10003
 	CheckRecord                        string // tag 10005
+	Schedules                          string // tag 10006
+	Timers                             string // tag 10007
 }
 
 // APIKey returns KeyDescribeCluster.
@@ -81,6 +84,10 @@ func (m *DescribeClusterRequest) decodeTags(r *wire.Reader, version int16) {
 			m.Clients = r.String(true)
 		case t.Tag == 10005:
 			m.CheckRecord = r.String(true)
+		case t.Tag == 10006:
+			m.Schedules = r.String(true)
+		case t.Tag == 10007:
+			m.Timers = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -122,6 +129,16 @@ func (m *DescribeClusterRequest) Size(version int16) int {
 		size += wire.SizeString(m.CheckRecord, true)
 		n += wire.SizeTag(10005, size)
 	}
+	if m.Schedules != "" {
+		size := 0
+		size += wire.SizeString(m.Schedules, true)
+		n += wire.SizeTag(10006, size)
+	}
+	if m.Timers != "" {
+		size := 0
+		size += wire.SizeString(m.Timers, true)
+		n += wire.SizeTag(10007, size)
+	}
 	return n
 }
 
@@ -155,6 +172,12 @@ func (m *DescribeClusterRequest) appendTags(b []byte, version int16) []byte {
 	if m.CheckRecord != "" {
 		tags++
 	}
+	if m.Schedules != "" {
+		tags++
+	}
+	if m.Timers != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.WithHistory {
 		size := 0
@@ -186,6 +209,18 @@ func (m *DescribeClusterRequest) appendTags(b []byte, version int16) []byte {
 		b = wire.AppendTag(b, 10005, size)
 		b = wire.AppendString(b, m.CheckRecord, true)
 	}
+	if m.Schedules != "" {
+		size := 0
+		size += wire.SizeString(m.Schedules, true)
+		b = wire.AppendTag(b, 10006, size)
+		b = wire.AppendString(b, m.Schedules, true)
+	}
+	if m.Timers != "" {
+		size := 0
+		size += wire.SizeString(m.Timers, true)
+		b = wire.AppendTag(b, 10007, size)
+		b = wire.AppendString(b, m.Timers, true)
+	}
 	return b
 }
 
@@ -205,6 +240,8 @@ type DescribeClusterResponse struct {
 	Clients                     string // tag 10003
 	LargestLag                  string // tag 10004
 	CheckRecord                 string // tag 10005
+	Schedules                   string // tag 10006
+	Timers                      string // tag 10007
 }
 
 // DescribeClusterResponseBroker is a part of [DescribeClusterResponse].
@@ -284,6 +321,10 @@ func (m *DescribeClusterResponse) decodeTags(r *wire.Reader, version int16) {
 			m.LargestLag = r.String(true)
 		case t.Tag == 10005:
 			m.CheckRecord = r.String(true)
+		case t.Tag == 10006:
+			m.Schedules = r.String(true)
+		case t.Tag == 10007:
+			m.Timers = r.String(true)
 		default:
 			r.SkipTag()
 		}
@@ -333,6 +374,16 @@ func (m *DescribeClusterResponse) Size(version int16) int {
 		size += wire.SizeString(m.CheckRecord, true)
 		n += wire.SizeTag(10005, size)
 	}
+	if m.Schedules != "" {
+		size := 0
+		size += wire.SizeString(m.Schedules, true)
+		n += wire.SizeTag(10006, size)
+	}
+	if m.Timers != "" {
+		size := 0
+		size += wire.SizeString(m.Timers, true)
+		n += wire.SizeTag(10007, size)
+	}
 	return n
 }
 
@@ -375,6 +426,12 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 	if m.CheckRecord != "" {
 		tags++
 	}
+	if m.Schedules != "" {
+		tags++
+	}
+	if m.Timers != "" {
+		tags++
+	}
 	b = wire.AppendUvarint(b, tags)
 	if m.History != "" {
 		size := 0
@@ -411,6 +468,18 @@ func (m *DescribeClusterResponse) appendTags(b []byte, version int16) []byte {
 		size += wire.SizeString(m.CheckRecord, true)
 		b = wire.AppendTag(b, 10005, size)
 		b = wire.AppendString(b, m.CheckRecord, true)
+	}
+	if m.Schedules != "" {
+		size := 0
+		size += wire.SizeString(m.Schedules, true)
+		b = wire.AppendTag(b, 10006, size)
+		b = wire.AppendString(b, m.Schedules, true)
+	}
+	if m.Timers != "" {
+		size := 0
+		size += wire.SizeString(m.Timers, true)
+		b = wire.AppendTag(b, 10007, size)
+		b = wire.AppendString(b, m.Timers, true)
 	}
 	return b
 }

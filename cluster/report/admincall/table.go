@@ -43,6 +43,11 @@ var (
 
 	// CheckRecord asks a partition's leader why it would refuse a record for its schemas; "": it would not.
 	CheckRecord = call[TrialRecord, string](field(10_005, "CheckRecord", clusterRequest), field(10_005, "CheckRecord", clusterResponse))
+
+	// Schedules asks a broker for the state of some topics' timers, in the partitions that it leads.
+	Schedules = call[[]string, []Schedule](field(10_006, "Schedules", clusterRequest), field(10_006, "Schedules", clusterResponse))
+	// Timers asks a partition's leader for pending timers. OFFSET_NOT_AVAILABLE says that it still loads them.
+	Timers = call[TimerQuery, TimerPage](field(10_007, "Timers", clusterRequest), field(10_007, "Timers", clusterResponse))
 )
 
 // The calls that the controller serves. One that only describes is in ListPartitionReassignments,

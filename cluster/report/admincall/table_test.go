@@ -49,12 +49,16 @@ DescribeClusterRequest 10001 WithNotes
 DescribeClusterRequest 10002 Registry
 DescribeClusterRequest 10003 Clients
 DescribeClusterRequest 10005 CheckRecord
+DescribeClusterRequest 10006 Schedules
+DescribeClusterRequest 10007 Timers
 DescribeClusterResponse 10000 History
 DescribeClusterResponse 10001 Notes
 DescribeClusterResponse 10002 Registry
 DescribeClusterResponse 10003 Clients
 DescribeClusterResponse 10004 LargestLag
 DescribeClusterResponse 10005 CheckRecord
+DescribeClusterResponse 10006 Schedules
+DescribeClusterResponse 10007 Timers
 DescribeLogDirsRequest 10000 WithDisks
 DescribeLogDirsResponsePartition 10000 Fault
 DescribeLogDirsResponsePartition 10001 CompactionFault

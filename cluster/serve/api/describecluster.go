@@ -28,6 +28,12 @@ var describeClusterHandler = handle(message.KeyDescribeCluster, func(b *Broker, 
 	case m.CheckRecord != "":
 		a.CheckRecord, a.ErrorCode = b.checkRecord(r, m.CheckRecord)
 		return a
+	case m.Schedules != "" && b.Schedules != nil:
+		a.Schedules, a.ErrorCode = b.describeSchedules(r, m.Schedules)
+		return a
+	case m.Timers != "" && b.Schedules != nil:
+		a.Timers, a.ErrorCode = b.listTimers(r, m.Timers)
+		return a
 	case m.EndpointType == endpointControllers:
 		a.ErrorCode, a.ErrorMessage = wire.ErrMismatchedEndpointType, textOrNil("The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
 		return a

@@ -7,7 +7,8 @@
 # Registry has a request to the schema registry (method, a space, URL, a line feed, body), and its response
 # (HTTP status, a space, body). The response has nothing else then. The same holds for Clients, which has a
 # query for the broker's clients and its report, as JSON, and for CheckRecord, which has a record and why the
-# validation of its topic would refuse it.
+# validation of its topic would refuse it. It also holds for Schedules, which has names of topics and the counts
+# of their timers, and for Timers, which has a query for the timers of a partition and a page of them.
 api 60 DescribeCluster 0-2 flexible 0+
 
 request
@@ -19,6 +20,8 @@ request
   Registry                            string  0+ tag 10002
   Clients                             string  0+ tag 10003
   CheckRecord                         string  0+ tag 10005
+  Schedules                           string  0+ tag 10006
+  Timers                              string  0+ tag 10007
 
 response
   ThrottleTimeMs               int32
@@ -40,3 +43,5 @@ response
   Clients                      string    0+ tag 10003
   LargestLag                   string    0+ tag 10004
   CheckRecord                  string    0+ tag 10005
+  Schedules                    string    0+ tag 10006
+  Timers                       string    0+ tag 10007
