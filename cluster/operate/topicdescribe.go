@@ -19,6 +19,8 @@ type TopicDescription struct {
 	Internal   bool                   `json:"internal"`
 	Configs    map[string]string      `json:"configs"` // only those that are set on the topic
 	Partitions []PartitionDescription `json:"partitions"`
+	// Schedule is nil for an ordinary topic, and if no leader of a schedule topic has answered.
+	Schedule *Schedule `json:"schedule,omitempty"`
 
 	AllSettings []Setting `json:"-"` // also those that are inherited; nil if Configs is
 }
@@ -79,7 +81,9 @@ func (c *Client) describeTopics(ctx context.Context, names []string, needsSettin
 	}
 	c.addEligible(ctx, out)
 	tiers := c.tiersOf(ctx, tiered)
-	for _, d := range out {
+	schedules, _ := c.Schedules(ctx, details) // a schedule names the partitions that it lacks
+	for n, d := range out {
+		out[n].Schedule = schedules[d.Topic]
 		for i := range d.Partitions {
 			d.Partitions[i].Tiers = tiers[TopicPartition{d.Topic, d.Partitions[i].Partition}]
 		}

@@ -67,8 +67,12 @@ func (r *Report) rangeFact() Fact {
 }
 
 func (r *Report) recordsFact() Fact {
+	marker := "transaction marker"
+	if operate.MayBeSchedule(r.Topic) { // most of them record deliveries
+		marker = "control record"
+	}
 	return Fact{"Records", plural.Thousands(r.Records), joinDetails(operate.FormatBytes(r.Bytes),
-		some(r.Removed, "offset", " without a record, as after compaction"), some(r.Aborted, "aborted record", ""), some(r.Markers, "transaction marker", ""),
+		some(r.Removed, "offset", " without a record, as after compaction"), some(r.Aborted, "aborted record", ""), some(r.Markers, marker, ""),
 		some(r.OtherTimes, "record", " from other times"))}
 }
 

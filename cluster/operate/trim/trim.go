@@ -62,8 +62,27 @@ func Plan(ctx context.Context, c *operate.Client, topic string, until operate.Po
 		if err := checkTrimmable(ctx, c, topic); err != nil {
 			return nil, err
 		}
+		if err := checkTimers(ctx, c, detail, out); err != nil {
+			return nil, err
+		}
 	}
 	return out, nil
+}
+
+// checkTimers refuses a trim that would delete a timer. It returns nil for partitions whose leader does
+// not answer, and leaves the refusal to that.
+func checkTimers(ctx context.Context, c *operate.Client, topic kadm.TopicDetail, steps []Step) error {
+	schedule, _ := c.Schedule(ctx, topic)
+	if schedule == nil {
+		return nil
+	}
+	for _, s := range steps {
+		if p, ok := schedule.Partitions[s.Partition]; ok && !p.IsLoading && s.New > int64(p.HeldFrom) {
+			return operate.Refuse("topic %s cannot be trimmed that far: partition %d has a timer at offset %d that is pending, or is being delivered. "+
+				"Trim it until offset:%[3]d, or first cancel its timers, which 'kraftgo topic timers %s' lists", s.Topic, s.Partition, p.HeldFrom, escape.Argument(s.Topic))
+		}
+	}
+	return nil
 }
 
 // TrimmedOffsets returns how many offsets the steps delete.
@@ -139,7 +158,11 @@ func Apply(ctx context.Context, c *operate.Client, steps []Step) error {
 	var errs []error
 	answers.Each(func(a kadm.DeleteRecordsResponse) {
 		if errors.Is(a.Err, kerr.PolicyViolation) {
-			errs = append(errs, fmt.Errorf("%s cannot be trimmed: a mirror keeps its topic, or %s", operate.TopicPartition{Topic: a.Topic, Partition: a.Partition}, onlyCompacted))
+			why := onlyCompacted
+			if operate.MayBeSchedule(a.Topic) {
+				why = "that would delete a pending timer"
+			}
+			errs = append(errs, fmt.Errorf("%s cannot be trimmed: a mirror keeps its topic, or %s", operate.TopicPartition{Topic: a.Topic, Partition: a.Partition}, why))
 		} else if a.Err != nil {
 			errs = append(errs, operate.WrapError("delete records of "+operate.TopicPartition{Topic: a.Topic, Partition: a.Partition}.String(), a.Err))
 		}

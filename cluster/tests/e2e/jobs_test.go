@@ -150,6 +150,7 @@ func TestDailyJobsHaveAllExamples(t *testing.T) {
 		"backup:9092",               // another cluster
 		"kafka-1:9092",              // another cluster
 		"--registry",                // a schema registry
+		"schedule.orders",           // the jobs also run on Kafka; the tests of the commands have timers
 		"topic undelete",            // needs a bucket
 		"topic restore",             // needs a bucket
 		"billing-pod-2",             // needs a static member

@@ -64,6 +64,7 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 		"topic create TARGET", "topic describe TOPIC", "topic alter TOPIC --partitions 2 --config retention.ms=100000",
 		"topic trim TOPIC --until end --execute", "topic delete TOPIC --yes", "topic elect TOPIC",
 		"bucket mark TARGET", "bucket unmark MARK", "topic restore TOPIC --point MARK --as TARGET", "topic undelete TOPIC", "topic undelete --format json",
+		"topic timers TOPIC", "topic timers TOPIC --key k --timer-id i --cancel",
 		"topic compare TOPIC", "topic analyze TOPIC", "topic copy SOURCE TARGET", "topic copy SOURCE TARGET --group GROUP",
 		"group describe GROUP", "group export GROUP", "group reset GROUP --topic TOPIC --to start --execute", "group delete GROUP", "group delete GROUP --topic TOPIC:0",
 		"consume TOPIC --from start --count 1 --share TARGET", "group dead-letters GROUP", "group resend GROUP --to-topic TARGET --yes",
@@ -101,6 +102,12 @@ func TestRefusedCommandsNameTheRightsTheyNeed(t *testing.T) {
 			}
 			if strings.HasPrefix(line, "group skip") {
 				sh.Must(t, "poison\n", "produce", name)
+			}
+			if strings.HasPrefix(line, "topic timers") {
+				sh.Must(t, "", "topic", "create", name+"-new", "--partitions", "1")
+				sh.Must(t, "", "topic", "create", "schedule."+name, "--config", "kraftgo.schedule.target="+name+"-new")
+				sh.Must(t, "a\n", "produce", "schedule."+name, "--key", "k", "--timer-id", "i", "--deliver-after", "1d")
+				names = append([]string{"TOPIC", "schedule." + name}, names...)
 			}
 			if line == "topic undelete TOPIC" {
 				sh.Must(t, "", "topic", "delete", name)

@@ -22,6 +22,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 const copyHelp = `Example:
@@ -148,6 +149,10 @@ func newCopySink(ctx context.Context, c *cli.Context, from *connection.Session, 
 	described, err := from.Cluster.DescribeTopics(from.Ctx, source)
 	if err != nil {
 		return nil, err
+	}
+	if delivered := described[0].Configs[config.ScheduleTarget]; delivered != "" {
+		return nil, exit.Refuse("%s is a schedule topic. A copy would not know which of its records were delivered, and would deliver all of them again. "+
+			"Copy its target %s for the delivered records. A mirror also copies pending timers: see 'kraftgo manual mirrors'", source, delivered)
 	}
 	to, err := connection.OpenWith(ctx, target, connection.ReachTimeout)
 	if err != nil {

@@ -38,6 +38,8 @@ const produceHelp = `Example:
   kraftgo consume orders --from start --until end --format json | kraftgo produce copy --input json
   kraftgo produce orders --input csv --key-column id --json-column amount < orders.csv
   echo '{"id": 7, "state": "paid"}' | kraftgo produce orders --encode
+  echo expired | kraftgo produce schedule.orders --key order-7 --timer-id timeout --deliver-after 30m
+  kraftgo produce schedule.orders --key order-7 --timer-id timeout --cancel
 
 Each line of the input is a record, without the line feed. With --key-separator, empty lines are left out. A line with
 --null-value is a tombstone even if it ends with CR, and is refused if it has blanks around that text.
@@ -63,6 +65,11 @@ its schema, as Confluent's serializers do it. The schema is the latest version o
 Only the text of 'kraftgo consume --decode --exact' keeps all values and types. A message that it names wins over --message.
 Fields of CSV get the types of the schema. A field stays text if the schema allows that. Otherwise it is read as a number,
 true, false or other JSON, and as null if it is empty.
+
+A schedule topic delivers its records to its target when they are due: see 'kraftgo manual scheduling'. --deliver-at takes a
+date, a time, or milliseconds since 1970. A record replaces the pending one with its key and --timer-id. --cancel removes that
+one, and succeeds even if there is none. With --key it reads no input. With --key-separator or --input, each line cancels the
+timer of its key.
 
 --progress-file stores, as a number, how many records from the start of the input were acknowledged. After a
 failure, run the same command with the same input again: it skips that many. It sends all later records again,
@@ -97,6 +104,10 @@ func ProduceCommand() *cli.Command {
 			&cli.StringFlag{Name: "null-value", Usage: "a raw value that is `TEXT` is sent as null (a tombstone); a field of CSV becomes null in the object"},
 			&cli.BoolFlag{Name: "crlf", Usage: "remove the CR from the end of raw lines, which programs for Windows write"},
 			cmdline.RepeatedFlag("header", "add a header, `KEY=VALUE`, to every record"),
+			&cli.StringFlag{Name: "deliver-at", Usage: "a schedule topic delivers the records at `TIME`"},
+			&cli.StringFlag{Name: "deliver-after", Usage: "a schedule topic delivers the records after a `DURATION`, such as 30m or 7d"},
+			&cli.StringFlag{Name: "timer-id", Usage: "the `ID` by which a later record with the same key replaces or cancels the timer"},
+			&cli.BoolFlag{Name: "cancel", Usage: "cancel the timer with the key and --timer-id, and deliver nothing"},
 			&cli.IntFlag{Name: "partition", Usage: "send to partition `N`", DefaultText: "by the key"},
 			cmdline.PartitionerFlag(),
 			&cli.StringFlag{Name: "acks", Value: "all", Usage: "which `REPLICAS` must acknowledge a record: all (the in-sync replicas), 1 (the leader) or 0 (none)"},
@@ -233,6 +244,9 @@ func (p *produceRun) connect(c *cli.Context, options []kgo.Opt) error {
 	if _, ok := detail.Partitions[partition]; partition != records.AnyPartition && !ok {
 		return exit.Refuse("topic %s has no partition %d: it has %d", topic, partition, len(detail.Partitions))
 	}
+	if err := checkScheduleTopic(c, s, topic); err != nil {
+		return err
+	}
 	options = append(options, kgo.DefaultProduceTopicAlways(), kgo.DefaultProduceTopic(topic))
 	p.limit = producing.FindLimit(s.Ctx, s.Client, topic)
 	if p.reader.Whole && p.acks != "0" { // with acks=0, the broker's refusal would go unnoticed
@@ -349,7 +363,7 @@ func (p *produceRun) refusal(failure error) error {
 		}
 		return exit.Refuse("produce to %s: %w If the topic is compacted (cleanup.policy=compact), each record needs a key: see --key and --key-separator%s", p.topic, failure, other)
 	}
-	return exit.Refuse("produce to %s: %w", p.topic, failure)
+	return exit.Refuse("produce to %s: %w", p.topic, p.refusals.withDenial(failure))
 }
 
 // stallError returns the error of a run in which nothing was acknowledged for ackTimeout.
@@ -411,6 +425,9 @@ func (p *produceRun) sendRecords(ctx context.Context) error {
 		}
 		if err != nil {
 			return fmt.Errorf("read the input: %w", err)
+		}
+		if p.reader.isCancel { // like a tombstone, it does nothing in a wrong partition, so the placer must be sure
+			record.Value = nil
 		}
 		if err := p.placer.Check(record); err != nil {
 			return exit.Refuse("line %d: %w", p.reader.Line(), err)

@@ -25,6 +25,7 @@ type refusalWatcher struct {
 	index     int    // of the first invalid record in its batch; -1: the broker names none
 	failed    int    // records of the partition that have failed so far
 	culprit   string // the invalid record, in words for the user
+	denial    string // the broker's message with TOPIC_AUTHORIZATION_FAILED, which may be about another topic
 }
 
 // noteResponse is a callback for producing.WatchResponses.
@@ -33,6 +34,9 @@ func (w *refusalWatcher) noteResponse(response *kmsg.ProduceResponse) {
 	defer w.mu.Unlock()
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
+			if p.ErrorCode == kerr.TopicAuthorizationFailed.Code && p.ErrorMessage != nil {
+				w.denial = *p.ErrorMessage
+			}
 			reason := producing.InvalidRecordReason(&p)
 			if w.message != "" || reason == "" {
 				continue
@@ -69,6 +73,16 @@ func (w *refusalWatcher) explain(failure error) error {
 		return nil
 	}
 	return exit.Reworded(failure, kerr.InvalidRecord.Message+": "+escape.Line(strings.TrimSuffix(w.message, ".")))
+}
+
+// withDenial puts the broker's message into an error about a missing permission.
+func (w *refusalWatcher) withDenial(failure error) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !errors.Is(failure, kerr.TopicAuthorizationFailed) || w.denial == "" {
+		return failure
+	}
+	return exit.Reworded(failure, kerr.TopicAuthorizationFailed.Message+": "+escape.Line(w.denial))
 }
 
 // lacksKey reports whether a broker's message says that a compacted topic has refused a record

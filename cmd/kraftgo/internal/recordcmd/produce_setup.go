@@ -41,7 +41,15 @@ func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 	if n := c.Int("partition"); c.IsSet("partition") && (n < 0 || n > 1<<31-1) {
 		return nil, nil, fmt.Errorf("--partition %d: want a number from 0", n)
 	}
+	mayHaveKeys := syntax == "json" || slices.ContainsFunc([]string{"key", "key-separator", "key-column"}, c.IsSet)
+	ofTimer, err := timerHeaders(c, mayHaveKeys)
+	if err != nil {
+		return nil, nil, err
+	}
 	in, closeInput := c.App.Reader, func() {}
+	if cancelsOneKey(c) {
+		in = strings.NewReader("\n")
+	}
 	if name := c.String("file"); name != "" {
 		f, err := os.Open(name)
 		if err != nil {
@@ -56,8 +64,7 @@ func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 	if syntax == "json" || syntax != "csv" && isEncoded {
 		text = textfile.NewReader(in)
 	}
-	r = &input{Reader: records.NewReader(text, limit), isFile: isFile(in)}
-	r.mayHaveKeys = syntax == "json" || slices.ContainsFunc([]string{"key", "key-separator", "key-column"}, c.IsSet)
+	r = &input{Reader: records.NewReader(text, limit), isFile: isFile(in), mayHaveKeys: mayHaveKeys, isCancel: c.Bool("cancel")}
 	r.Note = func(text string) { fmt.Fprintln(c.App.ErrWriter, "kraftgo:", text) }
 	r.Whole = syntax == "whole"
 	r.CRLF = c.Bool("crlf") || isEncoded
@@ -71,6 +78,7 @@ func newInput(c *cli.Context) (r *input, closeInput func(), err error) {
 	for _, h := range headers {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: []byte(h.Value)})
 	}
+	r.Headers = append(r.Headers, ofTimer...)
 	if c.IsSet("partition") {
 		r.Partition = int32(c.Int("partition"))
 	}
@@ -104,6 +112,7 @@ type input struct {
 	*records.Reader
 	isFile      bool // the input is a regular file, and not a pipe or a terminal
 	mayHaveKeys bool
+	isCancel    bool // each record cancels a timer
 }
 
 // nameRecord returns the words for the record in a line.

@@ -17,6 +17,7 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/cmdline"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/connection"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/exit"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // neededRight is an ACL that a command needs.
@@ -50,6 +51,20 @@ func namedDeadLetterTopics(c *cli.Context) (topics []string) {
 	return topics
 }
 
+func withScheduleTopic(c *cli.Context) bool { return operate.MayBeSchedule(c.Args().First()) }
+
+func withScheduleTarget(c *cli.Context) bool { return len(namedScheduleTargets(c)) > 0 }
+
+// namedScheduleTargets returns the target that the flags of 'kraftgo topic create' name.
+func namedScheduleTargets(c *cli.Context) (topics []string) {
+	for _, word := range cmdline.RepeatedValues(c, "config") {
+		if topic, ok := strings.CutPrefix(word, config.ScheduleTarget+"="); ok && topic != "" {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
+}
+
 // benchTopicRights is what 'kraftgo bench' needs for a topic of its own.
 var benchTopicRights = neededRight{"create,describe,write,read,delete topic kraftgo-bench-*", withoutTopic}
 
@@ -70,12 +85,13 @@ func settingRights(operations string) []neededRight {
 // that a right is missing, and some name another resource than the one that lacks the ACL: a
 // producer that may write to no topic is told that it lacks a right on the cluster.
 var Needed = map[string][]neededRight{
-	"produce":            {{grant: "produce topic TOPIC"}, {"write transactional-id ID", withFlag("transactional-id")}},
+	"produce":            {{grant: "produce topic TOPIC"}, {"write topic TARGET", withScheduleTopic}, {"write transactional-id ID", withFlag("transactional-id")}},
 	"consume":            {{grant: "read topic TOPIC"}, {"read group GROUP", withFlag("group")}, {"read group GROUP", withFlag("share")}},
 	"bench produce":      {benchTopicRights, {"produce topic TOPIC", withTopic}},
 	"bench consume":      {benchTopicRights, {"read topic TOPIC", withTopic}},
 	"bench latency":      {benchTopicRights, {"read,write topic TOPIC", withTopic}},
-	"topic create":       {{grant: "create,describe topic TOPIC"}},
+	"topic create":       {{grant: "create,describe topic TOPIC"}, {"alter topic TARGET", withScheduleTarget}},
+	"topic timers":       {{grant: "read topic TOPIC"}, {"produce topic TOPIC", withFlag("cancel")}, {"write topic TARGET", withFlag("cancel")}},
 	"topic describe":     {{grant: "describe,describe-configs topic TOPIC"}},
 	"topic analyze":      {{grant: "read topic TOPIC"}},
 	"topic alter":        {{grant: "alter,alter-configs topic TOPIC"}, {"alter cluster", withFlag("replicas")}},
@@ -183,6 +199,9 @@ func ExplainMissing(list []*cli.Command, prefix string) {
 // DeadLetterTopic is the key in the app's Metadata of the dead letter topic that the command has looked up.
 const DeadLetterTopic = "deadLetterTopic"
 
+// ScheduleTarget is the key in the app's Metadata of the target that the command has looked up for a schedule topic.
+const ScheduleTarget = "scheduleTarget"
+
 // GrantNames returns the command's user, without other names.
 func GrantNames(c *cli.Context) syntax.GrantNames {
 	user, _ := c.App.Metadata[connection.LoginUser].(string)
@@ -200,7 +219,12 @@ func grantNamesOf(c *cli.Context, command string) syntax.GrantNames {
 		return []string{c.String(name)}
 	}
 	names := map[string][]string{"GROUP": append(flag("group"), flag("share")...), "ID": flag("transactional-id")}
+	if target, _ := c.App.Metadata[ScheduleTarget].(string); target != "" {
+		names["TARGET"] = []string{target}
+	}
 	switch family, _, _ := strings.Cut(command, " "); {
+	case command == "topic create":
+		names["TOPIC"], names["TARGET"] = arguments, namedScheduleTargets(c)
 	case command == "topic copy":
 		names["SOURCE"], names["TARGET"] = first, rest
 	case command == "group kick":

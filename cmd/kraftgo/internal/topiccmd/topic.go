@@ -26,19 +26,21 @@ import (
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/output"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/recordcmd"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/rights"
+	"github.com/kraftgo/kraftgo/metadata/config"
 )
 
 // Command returns 'kraftgo topic'.
 func Command() *cli.Command {
 	return &cli.Command{
 		Name:  "topic",
-		Usage: "create, list, describe, analyze, alter, copy, trim, delete and undelete topics, compare their replicas, elect their leaders",
+		Usage: "create, list, describe, analyze, alter, copy, trim, delete and undelete topics, compare their replicas, elect their leaders, list their timers",
 		Subcommands: []*cli.Command{
 			{
 				Name: "create", Usage: "create topics", UsageText: "kraftgo topic create NAME... [flags]",
-				Description: cmdline.Example("  kraftgo topic create orders --partitions 6\n  kraftgo topic create state --replicas 3 --config cleanup.policy=compact"),
+				Description: cmdline.Example("  kraftgo topic create orders --partitions 6\n  kraftgo topic create state --replicas 3 --config cleanup.policy=compact" +
+					"\n  kraftgo topic create schedule.orders --config kraftgo.schedule.target=orders"),
 				Flags: connection.Flags(
-					&cli.IntFlag{Name: "partitions", Value: -1, Usage: "the number of `PARTITIONS`; -1: the broker's default", DefaultText: "the broker's"},
+					&cli.IntFlag{Name: "partitions", Value: -1, Usage: "the number of `PARTITIONS`; -1: the broker's default, or for a schedule topic that of its target", DefaultText: "the broker's"},
 					&cli.IntFlag{Name: "replicas", Value: -1, Usage: "the replication factor, in `REPLICAS` per partition; -1: the broker's default", DefaultText: "the broker's"},
 					cmdline.RepeatedFlag("config", "a setting of the topic, `KEY=VALUE`"),
 					&cli.BoolFlag{Name: "if-not-exists", Usage: "leave a topic that exists as it is, and succeed"}),
@@ -74,6 +76,7 @@ func Command() *cli.Command {
 			},
 			analyzeCommand(),
 			trimCommand(),
+			timersCommand(),
 			recordcmd.CopyCommand(),
 			compareCommand(),
 			electCommand(),
@@ -215,6 +218,11 @@ func printTopics(t *output.Table, topics []operate.TopicDescription) {
 		}
 		t.AddRow("topic", d.Topic)
 		t.AddRow("id", d.ID)
+		if d.Schedule != nil {
+			printSchedule(t, d.Schedule)
+		} else if d.Configs[config.ScheduleTarget] != "" {
+			t.AddRow("problem", "its timers are not known, since no leader answers")
+		}
 		if d.Configs == nil {
 			t.AddRow("settings", "unknown")
 		}
