@@ -87,6 +87,7 @@ func (n *Node) serve() error {
 	n.registry.open(n, n.clients.handlers)
 	n.shares.open(n, n.clients.handlers)
 	n.clients.handlers.Schedules = n.schedules.Load()
+	n.metrics.AddTimerMetrics(n.timerStats)
 	n.openMirrors(n.clients.handlers)
 	n.backups.open(n, n.clients.handlers)
 	n.clients.listenForClients(&n.sockets, n.security, port, n.connections.listener.Streams(rpc.KindFetch), n.settings.atStart.Clients.QueuedMaxBytes, n.run)

@@ -56,6 +56,8 @@ const (
 	ShareRecordsDropped       ProblemKind = "share-records-dropped"
 	ShareGroupBlocked         ProblemKind = "share-group-blocked"
 	ShareContentWithheld      ProblemKind = "share-content-withheld"
+	TimersPaused              ProblemKind = "timers-paused"
+	TimersHoldLog             ProblemKind = "timers-hold-log"
 	CertificateExpiring       ProblemKind = "certificate-expiring"
 	CertificateExpired        ProblemKind = "certificate-expired"
 	CertificateRefused        ProblemKind = "certificate-refused"

@@ -36,6 +36,7 @@ var (
 	subjectMirrors   = subject{"mirrors", grantDescribe}
 	subjectLogDirs   = subject{"log directories", grantDescribe}
 	subjectShares    = subject{"share groups", `'kraftgo acl grant USER describe group "*"'`}
+	subjectTimers    = subject{"timers", `'kraftgo acl grant USER describe topic "*"'`}
 	subjectHidden    = subject{"whether topics are hidden", `'kraftgo acl grant USER describe topic "*"'`}
 	subjectMinInSync = subject{"min.insync.replicas of topics that lack replicas", `'kraftgo acl grant USER describe-configs topic "*"'`}
 )

@@ -82,6 +82,7 @@ func checkHealth(ctx context.Context, c *operate.Client, listed operate.Survey) 
 	if s.IsKraftgo() {
 		g.add(subjectMirrors, operate.NoBroker, movesErr) // the same request carries both
 		addShareProblems(ctx, c, &h, &s, g)
+		addScheduleNotes(ctx, c, &h, &s, g)
 		h.assessReports(reports, g)
 	}
 	operate.SortBySeverity(h.Problems)

@@ -308,6 +308,10 @@ var Table = []Row{
 		Alert: Alert{"KraftgoShareContentWithheld", `max by (job, group, topic) (METRIC{JOB}) THRESHOLD`, "5m", "warning",
 			"the dead letters of share group {{ $labels.group }} lack the content of topic {{ $labels.topic }}",
 			"'kraftgo cluster health' names the user who needs the permission to read it."}},
+	{Name: "timers-paused", Report: responses, Section: applications, NoAlert: chosenState,
+		Meaning: "A [paused](scheduling.md#pause-drain-and-delete) schedule topic has overdue timers. It delivers them when you resume it."},
+	{Name: "timers-hold-log", Report: responses, Section: applications, NoAlert: keptLonger,
+		Meaning: "A pending timer [keeps all later records](scheduling.md#limits), beyond `retention.bytes`. Give long delays a schedule topic of their own."},
 
 	// It is a notice, since some CAs issue certificates for a few days only. The threshold is in days.
 	{Name: "certificate-expiring", Report: Certificates.Report, Section: settings, Meaning: "It has less than 30 days left. [Renew it](certificates.md#renew-a-certificate), or the [chart's CA](certificates.md#the-ca-of-the-helm-chart) if it expires with that.",
