@@ -54,6 +54,10 @@ type Change struct {
 	at           Place
 	step         step
 	hasWrongUnit bool // a setting is refused for that reason
+	// awaitsTarget says that a schedule topic fits its target only after an earlier change of the plan.
+	awaitsTarget bool
+	// followsDraining says that a target can grow only after an earlier change has stopped its schedule topic.
+	followsDraining bool
 	// The step says which of these it uses.
 	topic       *topic
 	settings    []setting
@@ -96,7 +100,9 @@ const (
 	createTopics step = iota
 	alterTopics
 	addPartitions
-	alterGroups // after topics, since a group's settings may name one
+	createSchedules // when their targets have all partitions
+	resumeSchedules // likewise
+	alterGroups     // after topics, since a group's settings may name one
 	setQuotas
 	setSchemaLevels // before the schemas that they are to allow
 	registerSchemas // each after those that it refers to

@@ -124,7 +124,7 @@ func (p *planner) validate(ctx context.Context) error {
 			if errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, kerr.UnknownTopicOrPartition) {
 				return errStale
 			}
-			if err != nil {
+			if err != nil && !(batch[i].followsDraining && errors.Is(err, kerr.InvalidPartitions)) {
 				p.plan.Refusals = append(p.plan.Refusals, batch[i].problem(err))
 			}
 		}

@@ -75,7 +75,11 @@ func (p *planner) planTopics(ctx context.Context) error {
 	}
 	p.checkNewPartitions(ctx, grown)
 	p.checkUnits(ctx)
-	return p.findLosses(ctx)
+	if err := p.findLosses(ctx); err != nil {
+		return err
+	}
+	p.planSchedules(ctx, found)
+	return nil
 }
 
 // checkNewPartitions refuses those of a compacted topic with records, unless Force allows them.

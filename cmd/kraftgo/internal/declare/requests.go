@@ -27,9 +27,9 @@ func canValidate(s step) bool { return s <= setQuotas || s == removeQuotas || s 
 // request sends changes of one step, and returns the result of each.
 func (c *Client) request(ctx context.Context, batch []*Change, validateOnly bool) ([]error, error) {
 	switch batch[0].step {
-	case createTopics:
+	case createTopics, createSchedules:
 		return c.createTopics(ctx, batch, validateOnly)
-	case alterTopics, alterGroups:
+	case alterTopics, resumeSchedules, alterGroups:
 		return c.alterSettings(ctx, batch, validateOnly)
 	case addPartitions:
 		return c.addPartitions(ctx, batch, validateOnly)
@@ -67,7 +67,7 @@ func (c *Client) createTopics(ctx context.Context, batch []*Change, validateOnly
 	request := &kmsg.CreateTopicsRequest{TimeoutMillis: brokerTimeoutMillis, ValidateOnly: validateOnly}
 	for _, change := range batch {
 		t := kmsg.CreateTopicsRequestTopic{Topic: change.Name, NumPartitions: int32(cmp.Or(change.topic.partitions.n, -1)), ReplicationFactor: int16(cmp.Or(change.topic.replicas.n, -1))}
-		for _, s := range change.settings {
+		for _, s := range change.settingsToSend(validateOnly) {
 			t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: s.name, Value: &s.value})
 		}
 		request.Topics = append(request.Topics, t)
@@ -87,7 +87,7 @@ func (c *Client) alterSettings(ctx context.Context, batch []*Change, validateOnl
 	request := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly}
 	for _, change := range batch {
 		r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: resourceOfScope[scopeOf(change)], ResourceName: change.Name}
-		for _, s := range change.settings {
+		for _, s := range change.settingsToSend(validateOnly) {
 			entry := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: s.name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &s.value}
 			if s.isUnset {
 				entry.Op, entry.Value = kmsg.IncrementalAlterConfigOpDelete, nil
