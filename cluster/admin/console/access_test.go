@@ -39,6 +39,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 	t.Parallel()
 	w := startWorld(t, 2, true, withBackup(t, nil))
 	w.fill()
+	w.fillTimers()
 	order, _ := w.fillSchemas()
 	w.createTopic("erased", 1, 1)
 	w.mark("drill")
@@ -67,6 +68,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		"GET /topics/{topic}/record":   {"/topics/orders/record?partition=2&offset=39", []string{"key119"}},
 		"GET /topics/{topic}/download": {"/topics/orders/download?partition=2&offset=39&part=key", []string{"key119"}},
 		"GET /topics/{topic}/export":   {"/topics/orders/export?format=CSV", []string{"key119"}},
+		"GET /topics/{topic}/timers":   {"/topics/schedule.reminders/timers", []string{"nameless", "text" + hostile}},
 		"GET /topics/{topic}/analysis": {"/topics/orders/analysis", []string{"commits nothing"}},
 		"GET /schemas":                 {"/schemas", []string{"orders-value"}},
 		"GET /schema":                  {fmt.Sprint("/schema?id=", order.ID), []string{"city", "orders-value"}},
@@ -116,7 +118,7 @@ func TestPagesNeedTheRightAndTheOrigin(t *testing.T) {
 		}
 		if route != "GET /change/{kind}" && route != "GET /review" {
 			w.grantOnly(route, map[string][]string{
-				"TOPIC": {"orders", "single", "rescued", "erased"}, "GROUP": {hostileGroup, hostileShare}, "ID": {hostileTxn}, "LETTERS": {"dlq.jobs"},
+				"TOPIC": {"orders", "single", "rescued", "erased", "schedule.reminders"}, "GROUP": {hostileGroup, hostileShare}, "ID": {hostileTxn}, "LETTERS": {"dlq.jobs"},
 			})
 			if r := least.want(p.path, p.secrets...); strings.Contains(r.body, `role="alert"`) {
 				t.Errorf("%s with the least rights has an error: %s", route, r.text())

@@ -101,7 +101,7 @@ func (w *world) broker3() operate.Broker {
 }
 
 func (w *world) actions() []action {
-	return slices.Concat(w.topicActions(), w.groupActions(), w.shareActions(), w.securityActions(), w.brokerActions(), w.mirrorActions(), w.backupActions(), w.connectActions(), w.schemaActions())
+	return slices.Concat(w.topicActions(), w.groupActions(), w.shareActions(), w.timerActions(), w.securityActions(), w.brokerActions(), w.mirrorActions(), w.backupActions(), w.connectActions(), w.schemaActions())
 }
 
 func (w *world) topicActions() []action {

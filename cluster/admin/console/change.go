@@ -39,6 +39,7 @@ var changeKinds = map[string]changeKind{
 	"restore":         {"Topics", "Restore a copy of", "topic", restoreFields, planRestore, "alter cluster; describe topic TOPIC"},
 	"produce":         {"Topics", "Write a record to", "topic", produceFields, planProduce, "produce topic TOPIC"},
 	"send-again":      {"Topics", "Resend a record of", "topic", sendAgainFields, planSendAgain, "read topic TOPIC; write topic TARGET"},
+	"cancel-timer":    {"Topics", "Cancel a timer of", "topic", nil, planCancelTimer, "read,write topic TOPIC; write topic TARGET"},
 	"register-schema": {"Schemas", "Register schema", "subject", registerFields, planRegister, "write topic TOPIC"},
 	"reset":           {"Groups", "Reset the offsets of", "group", resetFields, planReset, "read group GROUP; read topic TOPIC"},
 	"skip":            {"Groups", "Skip a record in", "group", skipFields, planSkip, "read group GROUP; read topic TOPIC"},

@@ -143,6 +143,7 @@ var pageRoutes = map[string]func(*visit){
 	"GET /topics/{topic}/record":    recordPage,
 	"GET /topics/{topic}/download":  downloadRecord,
 	"GET /topics/{topic}/export":    exportRecords,
+	"GET /topics/{topic}/timers":    timersPage,
 	"GET /topics/{topic}/analysis":  analysisPage,
 	"POST /topics/{topic}/analysis": beginAnalysis,
 	"GET /schemas":                  schemasPage,

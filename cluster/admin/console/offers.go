@@ -166,7 +166,7 @@ func (v *visit) checkGrants(ctx context.Context, grants string, form url.Values)
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	get := func(name string) string { return strings.TrimSpace(form.Get(name)) }
-	names := map[string]string{"TOPIC": cmp.Or(v.param("topic"), get("topic")), "GROUP": v.param("group"), "TARGET": get("target")}
+	names := map[string]string{"TOPIC": cmp.Or(v.param("topic"), get("topic")), "GROUP": v.param("group"), "TARGET": cmp.Or(get("target"), v.param("target"))}
 	if lacksGrant(grants, names, func(key rightsKey) int32 { return v.grantedOn(ctx, key) }) {
 		return kerr.ClusterAuthorizationFailed // withGrants names the rights
 	}

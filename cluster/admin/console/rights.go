@@ -22,6 +22,7 @@ var pageGrants = map[string]string{
 	"GET /topics/{topic}/record":   readGrant,
 	"GET /topics/{topic}/download": readGrant,
 	"GET /topics/{topic}/export":   readGrant,
+	"GET /topics/{topic}/timers":   readGrant,
 	"GET /topics/{topic}/analysis": readGrant,
 	"GET /schemas":                 readGrant,
 	"GET /schema":                  readGrant,
@@ -70,7 +71,7 @@ func (v *visit) grantNames(form url.Values) syntax.GrantNames {
 	} else if strings.HasPrefix(v.r.URL.Path, "/subject") {
 		topic, _ = topicOfSubject(v.param("name"))
 	}
-	n.Names = map[string][]string{"TOPIC": {topic}, "GROUP": {group}, "ID": {v.param("id")}, "TARGET": {get("target")}, "SENT": {queues.SentLettersGroup(group)}}
+	n.Names = map[string][]string{"TOPIC": {topic}, "GROUP": {group}, "ID": {v.param("id")}, "TARGET": {cmp.Or(get("target"), v.param("target"))}, "SENT": {queues.SentLettersGroup(group)}}
 	return n
 }
 

@@ -75,7 +75,7 @@ func (w *world) grantFor(a action, link string) {
 	q := u.Query()
 	w.grantOnly(a.kind, map[string][]string{
 		"TOPIC": {cmp.Or(q.Get("topic"), a.form.Get("topic"), a.form.Get("name"), a.form.Get("subject"), "rescued")}, "GROUP": {q.Get("group")}, "ID": {q.Get("id")},
-		"TARGET": {a.form.Get("target")}, "LETTERS": {"dlq.jobs"}, "ORIGIN": {"jobs"}, "SENT": {queues.SentLettersGroup(q.Get("group"))},
+		"TARGET": {cmp.Or(a.form.Get("target"), q.Get("target"))}, "LETTERS": {"dlq.jobs"}, "ORIGIN": {"jobs"}, "SENT": {queues.SentLettersGroup(q.Get("group"))},
 	})
 }
 

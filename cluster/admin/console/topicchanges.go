@@ -296,6 +296,9 @@ func planDeleteTopic(ctx context.Context, v *visit, _ url.Values) (*change, erro
 	backup := v.protectionOf(ctx, t.Topic)
 	backup.describeDeletion(c, fmt.Sprintf("its %s, its records (which span %s %s) and the offsets of its groups",
 		counted(len(t.Partitions), "partition"), span.Text, plural.Noun(int64(span.number), "offset")))
+	if s, _ := v.scheduleOf(ctx, t); s != nil && (s.Pending > 0 || len(s.Missing) > 0) {
+		c.notes = append(c.notes, describeLostTimers(s))
+	}
 	c.basis = []any{len(t.Partitions), backup.isCovered, len(c.notes)}
 	c.apply = func(ctx context.Context) error {
 		answers, err := v.cluster.DeleteTopics(ctx, t.Topic)

@@ -158,6 +158,9 @@ func topicsPage(v *visit) {
 func (v *visit) newTopicPage(tab string) (p *page, topic string) {
 	topic = v.r.PathValue("topic")
 	p = &page{Section: "Topics", Title: topic, Tabs: []link{{Text: "Topic", URL: topicURL(topic)}, {Text: "Records", URL: topicURL(topic) + "/records"}, {Text: "Analysis", URL: analysisURL(topic)}}}
+	if operate.MayBeSchedule(topic) {
+		p.Tabs = slices.Insert(p.Tabs, 1, link{Text: "Timers", URL: timersURL(topic)})
+	}
 	for i := range p.Tabs {
 		if p.Tabs[i].Text == tab {
 			p.Tabs[i].Style = "current"
@@ -219,6 +222,7 @@ func (v *visit) topicSummary(ctx context.Context, f *topicFigures, name string) 
 	if c.Problems, err = health.TopicProblems(ctx, v.cluster, name); err != nil && !lacksRight(err) {
 		c.Notes = append(slices.Clip(c.Notes), "Problems may be missing: "+err.Error())
 	}
+	v.addSchedule(ctx, c, t)
 	return c
 }
 
