@@ -30,7 +30,7 @@ func TestManualRunsAsTyped(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	files := map[string]string{"README": "../../../README.md"}
-	for _, name := range []string{"tutorial", "applications", "transactions", "queues", "schemas", "production", "backup", "tiering", "security", "securing", "certificates", "kafka-migration", "mirrors", "apply", "policies"} {
+	for _, name := range []string{"tutorial", "applications", "transactions", "queues", "scheduling", "schemas", "production", "backup", "tiering", "security", "securing", "certificates", "kafka-migration", "mirrors", "apply", "policies"} {
 		files[name] = "../../../cmd/kraftgo/manual/" + name + ".md"
 	}
 	for name, file := range files {

@@ -19,7 +19,7 @@ var manualChapters = []struct{ title, pages string }{
 	{"Monitor and repair", "repair conditions full-disks slow-nodes clocks limits monitoring troubleshooting"},
 	{"Back up and copy", "backup tiering mirrors"},
 	{"Secure", "security providers securing certificates"},
-	{"Develop applications", "clients applications groups transactions streams queues schemas"},
+	{"Develop applications", "clients applications groups transactions streams queues scheduling schemas"},
 	{"Look up", "commands settings metrics glossary changelog older-releases"},
 	{"Compare and migrate", "kafka-differences kafka-migration benchmarks"},
 	{"Contribute", "architecture extending testing contributing"},
