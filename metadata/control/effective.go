@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -77,8 +78,10 @@ func (s Settings) TopicValues(m *metadata.Image, topic string, k *config.Key) []
 		out = append(out, Value{Name: k.Name, Value: k.Canonical(v), Source: SourceOfOverride(stored, k.Name)})
 	}
 	isOwn := len(out) > 0
-	if fixed, isFixed := fixedScheduleSettings[k.Name]; isFixed && !isOwn && stored[config.ScheduleTarget] != "" {
-		return []Value{{Name: k.Name, Value: fixed, Source: SourceDefault}}
+	if target := stored[config.ScheduleTarget]; target != "" && !isOwn {
+		if value, ok := s.scheduleDefault(m, strings.TrimSpace(target), k.Name); ok {
+			return []Value{{Name: k.Name, Value: value, Source: SourceDefault}}
+		}
 	}
 	for _, synonym := range k.Synonyms {
 		for _, v := range s.BrokerValues(m, config.Lookup(config.Broker, synonym.Name)) {

@@ -17,6 +17,15 @@ import (
 // would remove timers, and a delay counts from the append.
 var fixedScheduleSettings = map[string]string{"cleanup.policy": "delete", "message.timestamp.type": "LogAppendTime", config.DeadLettersEnabled: "false"}
 
+// scheduleDefault returns the value that takes the place of the brokers' default in a schedule topic, if there is one.
+func (s Settings) scheduleDefault(m *metadata.Image, target, name string) (value string, ok bool) {
+	if name == "max.message.bytes" { // so that it takes the records that its target takes
+		return s.TopicText(m, target, name), true
+	}
+	value, ok = fixedScheduleSettings[name]
+	return value, ok
+}
+
 // TargetOf returns the name of a schedule topic's target, or "" for any other topic.
 func TargetOf(m *metadata.Image, topic string) string {
 	return strings.TrimSpace(m.Config(topicResource(topic))[config.ScheduleTarget])

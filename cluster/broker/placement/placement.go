@@ -343,6 +343,13 @@ func (p *Placement) configure(topic string, s replica.TopicSettings) {
 
 // configureTopics applies the settings of topics.
 func (p *Placement) configureTopics(image *metadata.Image, names []string) {
+	if len(names) > 0 { // a schedule topic takes a default from its target
+		for _, t := range control.Schedules(image) {
+			if slices.Contains(names, control.TargetOf(image, t.Name)) {
+				names = append(names, t.Name)
+			}
+		}
+	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		p.configure(name, TopicSettings(p.opts.Settings, image, name))

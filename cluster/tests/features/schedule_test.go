@@ -129,7 +129,8 @@ func TestNeitherRetentionNorATrimDeletesATimer(t *testing.T) {
 
 func TestOnlyTimersThatTheTargetTakesAreAccepted(t *testing.T) {
 	t.Parallel()
-	s := newTimerSite(t, oneNode(t, nil), 1, []string{"cleanup.policy=compact", "max.message.bytes=2000000"}, []string{"max.message.bytes=3000000"})
+	s := newTimerSite(t, oneNode(t, nil), 1, []string{"cleanup.policy=compact", "max.message.bytes=1000"}, nil)
+	s.set("t", "max.message.bytes", "2000000")
 	_, err := s.admin.CreateTopic(s.ctx, 1, 1, nil, "other")
 	check(t, err)
 	to := func(topic string, r *kgo.Record) *kgo.Record { r.Topic = topic; return r }
@@ -162,7 +163,8 @@ func TestOnlyTimersThatTheTargetTakesAreAccepted(t *testing.T) {
 	// What was accepted is delivered, whatever the target has become.
 	s.set("schedule.t", config.ScheduleState, config.SchedulePaused)
 	large := strings.Repeat("v", 1_500_000)
-	s.write(timerRecord(large, dueNow))
+	uncompressed := nodetest.ManualClient(t, s.seeds, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(8<<20))
+	check(t, uncompressed.ProduceSync(s.ctx, timerRecord(large, dueNow)).FirstErr())
 	s.set("t", "max.message.bytes", "1000")
 	s.set("t", "segment.bytes", "1048576")
 	s.set("t", "cleanup.policy", "delete")
