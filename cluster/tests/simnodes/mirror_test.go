@@ -27,6 +27,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cluster/tests/support/workload"
 	"github.com/kraftgo/kraftgo/metadata"
+	"github.com/kraftgo/kraftgo/metadata/config"
+	"github.com/kraftgo/kraftgo/replication/schedule"
 	"github.com/kraftgo/kraftgo/storage/disk"
 	"github.com/kraftgo/kraftgo/wire"
 	"github.com/kraftgo/kraftgo/wire/batch"
@@ -251,9 +253,24 @@ func (m *simMirror) checkTransactions(ctx context.Context) error {
 	return err
 }
 
+// pauseTimers is what an operator must do before a cut-over.
+func (m *simMirror) pauseTimers(ctx context.Context) error {
+	if m.source.newest().Topic(workload.ScheduleTopic) == nil { // the cluster's level was too low
+		return nil
+	}
+	source, err := kgo.NewClient(m.source.clientOptions()...)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	topic := operate.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: workload.ScheduleTopic}
+	return operate.NewClient(source).ChangeSettings(ctx, topic, []operate.SettingChange{{Name: config.ScheduleState, Value: new(config.SchedulePaused)}})
+}
+
 // checkEnd is called when the clients of the source have ended.
 func (m *simMirror) checkEnd() {
-	isSwitched := m.retry("the source's transactions end", m.checkTransactions) && m.retry("cut over", m.switchAll)
+	isSwitched := m.retry("the source's transactions end", m.checkTransactions) && m.retry("pause the source's timers", m.pauseTimers) &&
+		m.retry("cut over", m.switchAll)
 	m.stopFaults()
 	if !isSwitched || !m.awaitNoProblem(time.Minute, "the second cluster recovers", m.clusterProblem) || !m.awaitNoProblem(time.Minute, "its replicas have the same length", m.lengthProblem) {
 		return
@@ -294,7 +311,11 @@ func (m *simMirror) checkEnd() {
 			m.retry("compare the start offsets", func(ctx context.Context) error { return m.checkShareGroup(ctx, t) })
 		}
 		m.retry("write to "+t.Topic, func(ctx context.Context) error {
-			r, err := m.client.ProduceSync(ctx, &kgo.Record{Topic: t.Topic, Key: []byte("own")}).First()
+			record := &kgo.Record{Topic: t.Topic, Key: []byte("own")}
+			if t.Topic == workload.ScheduleTopic { // it must not be due while the target is compared
+				record.Headers = []kgo.RecordHeader{{Key: schedule.HeaderAfter, Value: []byte("86400000")}}
+			}
+			r, err := m.client.ProduceSync(ctx, record).First()
 			if err == nil && r.Offset < t.Ends[0] {
 				m.addFailure("a new record of %s has offset %d, and the copy ends at %d", t.Topic, r.Offset, t.Ends[0])
 			}

@@ -109,7 +109,7 @@ func (d *dataSimulation) startWorkload() bool {
 	}
 	w, err := workload.Start(workload.Options{
 		Client: d.clientOptions(), Brokers: slices.Sorted(maps.Keys(nodes)), Seed: d.seed, CheckPause: 500 * time.Millisecond,
-		Operations: operations, OrdersQueue: d.ordersQueue,
+		Operations: operations, OrdersQueue: d.ordersQueue, IsMirrored: d.hasMirror(),
 		PrepareTopic: func(topic string, partitions int32, isCompacted bool) (err error) {
 			if d.isOld {
 				_, err = d.ageOffsets(topic, int(partitions), isCompacted)

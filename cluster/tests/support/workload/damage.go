@@ -138,7 +138,7 @@ func flipBits(ctx context.Context, w *Workload, random *rand.Rand) error {
 	all, err := w.placements(ctx)
 	result := errors.Join(err, errNotPossible)
 	for _, p := range all {
-		if len(p.ISR) < 2 || p.Topic != CompactedTopic && !isInternal(p.Topic) && random.IntN(4) > 0 {
+		if len(p.ISR) < 2 || hasTimers(p.Topic) || p.Topic != CompactedTopic && !isInternal(p.Topic) && random.IntN(4) > 0 {
 			continue
 		}
 		replica := replicaName{pick(random, p.ISR), nameOf(p)}

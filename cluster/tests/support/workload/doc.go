@@ -14,6 +14,8 @@
 //   - Members of a share group accept, release, reject or ignore the records of three topics, and die
 //     (queuemember.go). The rules for them and their dead letters are in queue.go, and those for an ordered
 //     queue in queueorder.go.
+//   - Timers are scheduled, replaced and canceled, also in transactions, while retention follows their
+//     deliveries closely (timers.go). That begins when the cluster has the level for it.
 //   - Topics are created, written to at once, grown and deleted (topics.go).
 //   - An operator reassigns partitions, elects leaders, moves replicas between log directories,
 //     deletes records, and changes the speed of cleaners and of replication (operator.go). It piles

@@ -48,7 +48,7 @@ func (w *Workload) runOperator(ctx context.Context, random *rand.Rand) {
 	}
 }
 
-// placements returns the replicas and leaders of the partitions of the model, and of those of the
+// placements returns the replicas and leaders of the partitions of the model, of the timers and of the
 // coordinators, as any broker knows them.
 func (w *Workload) placements(ctx context.Context) (all []kadm.PartitionDetail, err error) {
 	response, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, w.client)
@@ -58,7 +58,7 @@ func (w *Workload) placements(ctx context.Context) (all []kadm.PartitionDetail, 
 	modelled := w.model.names(anyPartition)
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
-			if *t.Topic == offsetsTopic || *t.Topic == transactionsTopic || slices.Contains(modelled, partitionName{*t.Topic, p.Partition}) {
+			if *t.Topic == offsetsTopic || *t.Topic == transactionsTopic || hasTimers(*t.Topic) || slices.Contains(modelled, partitionName{*t.Topic, p.Partition}) {
 				all = append(all, kadm.PartitionDetail{Topic: *t.Topic, Partition: p.Partition, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR})
 			}
 		}

@@ -281,7 +281,7 @@ func (w *Workload) readTopic(ctx context.Context, topic string, partitions int32
 		name := partitionName{topic, number}
 		v := w.readReplicas(ctx, leaders[name].Leader, []partitionName{name})[name]
 		if v == nil || v.corruption != nil || v.stable != v.high {
-			return fmt.Errorf("the leader of %s does not serve all its records", name)
+			return fmt.Errorf("the leader of %s does not serve all its records: %v", name, v)
 		}
 		for _, r := range v.records {
 			r.Partition = number

@@ -36,6 +36,10 @@ const (
 	ruleShareCounts  rule = "the delivery count rises, up to its limit; an ordered queue may repeat it once"
 	ruleShareLoses   rule = "each record is accepted, has a dead letter, or is counted as lost"
 	ruleOneLetter    rule = "a dead record has one letter"
+	ruleTimerLost    rule = "a committed timer is delivered, unless it is canceled"
+	ruleTimerOnce    rule = "no timer is delivered twice"
+	ruleTimerEarly   rule = "no timer is delivered early"
+	ruleCancelWins   rule = "no timer is delivered that was aborted, or canceled in time"
 	ruleRecovers     rule = "the cluster works after the faults"
 )
 

@@ -30,6 +30,8 @@ type Options struct {
 	Operations []string
 	// OrdersQueue makes the share group an ordered queue. That needs level 7 from the start.
 	OrdersQueue bool
+	// IsMirrored says that another cluster copies the topics, and may lag.
+	IsMirrored bool
 	// CheckPause is the pause between two reads of a broker's replicas.
 	CheckPause time.Duration
 	// PrepareTopic may move the offsets of a new, lasting topic ahead, before it has records. It may be nil.
@@ -56,6 +58,7 @@ type Workload struct {
 	ledger   groupLedger
 	damage   damage
 	queue    queue
+	timers   timers
 
 	membersLeave atomic.Bool // members of groups do not die any more
 
@@ -167,6 +170,10 @@ func Start(o Options) (*Workload, error) {
 		startForGroups(func(c groupClient, ctx context.Context, random *rand.Rand) { c.commitAtSeed(ctx, random, seed) })
 		startForGroups(func(c groupClient, ctx context.Context, random *rand.Rand) { c.fetchAtSeed(ctx, random, seed) })
 	}
+	for _, x := range newTimerWriters(w) {
+		start(&w.writers, x.run)
+	}
+	w.members.start(w.watchDeliveries)
 	for i := range o.Brokers {
 		w.readers.start(func(ctx context.Context) { w.runReader(ctx, i) })
 	}
