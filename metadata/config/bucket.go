@@ -44,6 +44,6 @@ var bucketKeys = []Key{
 	{Name: RestoreTopics, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "Restore the records of only these topics, separated by commas; * stands for any text. The other topics are restored empty."},
 	{Name: RestoreExcludeTopics, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "Restore these topics without their records. Names are separated by commas; * stands for any text."},
 	{Name: RestoreSkipDamage, Scope: Broker, Type: Boolean, Default: "false", Origin: Kraftgo, Doc: "Whether the restore skips records that the backup has lost, and lists them."},
-	{Name: RestorePaused, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Level: 4, Origin: Kraftgo, Doc: "While true, retention deletes no records, and offsets do not expire. A restore sets it for all brokers."},
+	{Name: RestorePaused, Scope: Broker, Type: Boolean, Default: "false", Dynamic: ClusterWide, Level: 4, Origin: Kraftgo, Doc: "While true, retention deletes no records, offsets do not expire, and schedule topics deliver nothing. A restore sets it for all brokers."},
 	{Name: ReplicationBucketURL, Scope: Broker, Type: String, NullDefault: true, Origin: Kraftgo, Doc: "The bucket through which topics with replication.bucket.enable replicate between racks. It must be outside cluster.bucket.url."},
 }

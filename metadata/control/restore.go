@@ -139,5 +139,5 @@ func EndRestore(m *metadata.Image) (out []metadata.Record) {
 	return out
 }
 
-// IsPausedByRestore reports whether retention and the expiry of offsets are paused.
+// IsPausedByRestore reports whether retention, the expiry of offsets and scheduled delivery are paused.
 func (s Settings) IsPausedByRestore(m *metadata.Image) bool { return s.Bool(m, config.RestorePaused) }

@@ -140,7 +140,7 @@ func (v *visit) backupProblems(s *backupstatus.Status) (out []operate.Problem) {
 	}
 	if s.IsPaused {
 		out = append(out, operate.Problem{
-			Severity: operate.Note, Text: "Retention and offset expiration are paused since the restore of this cluster.",
+			Severity: operate.Note, Text: "Retention, offset expiration and scheduled delivery are paused since the restore of this cluster.",
 			Next: "'" + v.command("config unset", []string{"brokers", "cluster.restore.paused"}) + "' resumes them",
 		})
 	}

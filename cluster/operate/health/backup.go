@@ -103,7 +103,7 @@ func (h *Health) assessBackup(byBroker map[int32]backupstatus.Status) {
 			Next: "start every node with a new prefix in --bucket and with --bucket-key-file, or with --bucket none if it needs no backup"})
 	}
 	if status.IsPaused {
-		h.Notes = append(h.Notes, operate.Problem{Kind: operate.PausedByRestore, Severity: operate.Note, Broker: operate.NoBroker, Text: "retention and the expiry of offsets are paused since the restore",
+		h.Notes = append(h.Notes, operate.Problem{Kind: operate.PausedByRestore, Severity: operate.Note, Broker: operate.NoBroker, Text: "retention, the expiry of offsets and scheduled delivery are paused since the restore",
 			Next: "'kraftgo config unset brokers cluster.restore.paused' lets them go on"})
 	}
 }

@@ -40,7 +40,7 @@ type Status struct {
 	TieredPartitions int    `json:"tieredPartitions,omitempty"`
 	TieringProblem   string `json:"tieringProblem,omitempty"` // at the newest point
 
-	// IsPaused says that retention and the expiry of offsets are paused since a restore.
+	// IsPaused says that retention, the expiry of offsets and scheduled delivery are paused since a restore.
 	IsPaused bool `json:"pausedByRestore,omitempty"`
 	// IsOffSinceRestore says that the cluster was restored, and that the broker was given no bucket since.
 	IsOffSinceRestore bool `json:"offSinceRestore,omitempty"`
