@@ -49,7 +49,7 @@ var benchmarks = []struct {
 	run             func(args []string) error
 	measures, needs string
 }{
-	{"headline", headlineCommand, "the main figures of the README in one table, beside Kafka", "Java, Maven, Python, 10 GB of disk, and 40 minutes or more"},
+	{"headline", headlineCommand, "the main figures of the README in one table, beside Kafka", "Java, Maven, Python, 10 GB of disk, and an hour or more"},
 	{"compare", compareCommand, "throughput, latency and CPU time per record, beside Kafka; also with -brokers 3, -tls or -crowds of small clients", "Java and Maven"},
 	{"clouddisk", cloudDiskCommand, "how much of an emulated cloud disk producers get, beside Kafka", "root, /dev/fuse, xfsprogs, Java and Maven"},
 	{"sparse", sparseCommand, "a light load of Java clients beside 1,500 and 10,000 idle partitions", "Java and Maven"},
