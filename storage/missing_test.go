@@ -250,6 +250,9 @@ func TestNoLookUpPassesOverAHole(t *testing.T) {
 	if _, err := l.BatchAtTimestamp(1001+wire.Timestamp(from), 0); !errors.Is(err, ErrMissing) {
 		t.Errorf("a look-up of a time in the hole returns %v, want ErrMissing", err)
 	}
+	if _, _, err := l.ReadVerified(from, 1000, l.End()); !errors.Is(err, ErrMissing) {
+		t.Errorf("a verified read in the hole returns %v, want ErrMissing", err)
+	}
 	if _, err := l.AbortedTransactions(0, from); !errors.Is(err, ErrMissing) {
 		t.Errorf("a look-up of the transactions that may end in the hole returns %v, want ErrMissing", err)
 	}

@@ -12,7 +12,7 @@ import (
 // No checksum covers a batch's leader epoch, so each gets the one that the log has for its offset.
 //
 // The batches end before the first damage. If that is at `from`, the error wraps a [*segment.DamageError],
-// and a read from its end continues behind it.
+// and a read from its end continues behind it. The error for lost files wraps [ErrMissing].
 func (l *Log) ReadVerified(from wire.Offset, maxBytes int, upTo wire.Offset) ([]byte, wire.ErrorCode, error) {
 	for {
 		cuts, segments := l.countCuts(), l.segments.Load()
@@ -49,6 +49,9 @@ func (l *Log) readVerifiedOnce(from wire.Offset, maxBytes int, upTo wire.Offset)
 	segments := l.currentSegments()
 	for i := max(findSegment(segments, from), 0); i < len(segments) && max(from, segments[i].Base) < upTo && len(batches) == 0 && err == nil; i++ {
 		batches, err = segments[i].ReadVerified(from, upTo, maxBytes)
+		if err == nil && len(batches) == 0 && from < segments[i].End() {
+			err = l.checkNoHole(segments, i)
+		}
 	}
 	for rest := batches; len(rest) > 0; rest = rest[batch.Header(rest).Size():] {
 		if epoch := l.EpochAt(batch.Header(rest).LastOffset()); epoch != wire.NoLeaderEpoch {
