@@ -14,8 +14,6 @@ const (
 	SlotMs = 50
 	// confirmDelayMs is how long a confirmation waits for a step that has timers too.
 	confirmDelayMs = 1000
-	// clockMarginMs is more than the clocks of two brokers differ.
-	clockMarginMs = maxClockStepMs
 )
 
 // Sender decides what the leader of a partition does, during one leadership.
@@ -155,7 +153,7 @@ func (s *Sender) Delivery(b *batch.Builder, c Conditions) (Delivery, error) {
 	outbox := &s.table.outbox
 	d := Delivery{Since: wire.NoTimestamp, IsForeign: outbox.step.Target != c.Target}
 	if s.attempt.isSent || d.IsForeign || outbox.step.Producer != s.producer {
-		d.Since = max(outbox.step.Time-clockMarginMs, 0)
+		d.Since = max(outbox.step.Time-ClockErrorMs, 0)
 	}
 	s.attempt.isSent = true
 	b.Reset(batch.Template{Idempotent: true, ProducerID: outbox.step.Producer, BaseSequence: outbox.step.Sequence})

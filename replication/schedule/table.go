@@ -85,15 +85,16 @@ func (t *Table) Apply(h batch.Header, from wire.Offset) error {
 	return nil
 }
 
-// maxClockStepMs is more than the clocks of two leaders differ. A larger step back corrects a wrong clock.
-const maxClockStepMs = 5000
+// ClockErrorMs is more than the times of two brokers differ, even if their heartbeats are delayed. A larger
+// difference comes from a wrong clock.
+const ClockErrorMs = 15_000
 
 // AllRecords selects the content of every record of a batch that a schedule topic can have.
 var AllRecords = batch.Selection{NeedsContent: func(wire.Offset) bool { return true }, MaxRecordBytes: 2 * MaxRecordBytes}
 
 func (t *Table) applyRecords(h batch.Header, from wire.Offset) error {
 	// Records with the same delay must keep their order, also if a new leader's clock is a little behind.
-	if appended := h.MaxTimestamp(); appended > t.lastAppend || appended < t.lastAppend-maxClockStepMs {
+	if appended := h.MaxTimestamp(); appended > t.lastAppend || appended < t.lastAppend-ClockErrorMs {
 		t.lastAppend = max(appended, 0)
 	}
 	var err error

@@ -3,6 +3,7 @@ package api
 import (
 	"math"
 
+	"github.com/kraftgo/kraftgo/replication/schedule"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -19,6 +20,15 @@ func (b *Broker) stamp() stamp {
 	}
 	now, isAgreed := b.AgreedTime()
 	return stamp{wire.Timestamp(now.UnixMilli()), isAgreed, b.Now().UnixMilli() - now.UnixMilli()}
+}
+
+// forTimers returns the time from which a delay counts. Delayed heartbeats can set the cluster's time back by
+// seconds, and a timer with that time would be early. So a clock that is a little ahead of it wins.
+func (s stamp) forTimers() stamp {
+	if 0 < s.ownAheadMs && s.ownAheadMs <= schedule.ClockErrorMs {
+		return stamp{at: s.at + wire.Timestamp(s.ownAheadMs), isAgreed: s.isAgreed}
+	}
+	return s
 }
 
 // widenLimits returns how far a timestamp may be before and after s.at, given the limits of its topic.

@@ -187,6 +187,9 @@ func (p *produce) append(wait *replica.ProduceWait, i int, acks replica.Acks, no
 		wait.Refuse(i, wire.ErrInvalidRecord)
 		return
 	}
+	if s.IsSchedule {
+		now = now.forTimers()
+	}
 	o := validationOptions(partition, s, version, now, &p.errorsLeft)
 	result, refusal := batch.Validate(q.Records, &o)
 	if refusal == nil {
