@@ -33,7 +33,7 @@ func (b *Broker) autoCreate(r *listen.Request, m *message.MetadataRequest) (deni
 				denied = map[string]bool{}
 			}
 			denied[*q.Name] = true
-		} else if control.CheckTopicName(*q.Name) == "" {
+		} else if control.CheckTopicName(*q.Name) == "" && !mayNameSchedule(image, *q.Name) {
 			missing = append(missing, *q.Name)
 		}
 	}
@@ -54,6 +54,12 @@ func (b *Broker) autoCreate(r *listen.Request, m *message.MetadataRequest) (deni
 	}
 	b.Audit.logAutoCreation(r.Caller(), b.Controller.Image(), missing)
 	return denied
+}
+
+// mayNameSchedule reports whether a client may mean a schedule topic that does not exist yet, or any more.
+// An ordinary topic with that name would acknowledge its timers, and never deliver them.
+func mayNameSchedule(image *metadata.Image, name string) bool {
+	return strings.HasPrefix(name, config.SchedulePrefix) && image.IsOpen(metadata.GateSchedules)
 }
 
 // AutoCreateTopics creates those of the topics that do not exist, with default settings. It returns

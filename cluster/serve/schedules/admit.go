@@ -2,6 +2,7 @@ package schedules
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -100,17 +101,13 @@ func refuseRecord(index int32, code wire.ErrorCode, message string) *batch.Refus
 // schedule topic. The topic's consumers would get the record at once.
 //
 // To decompress all batches would cost other topics most of their speed. So a compressed batch is always read only
-// if its topic is a target, and otherwise as far as a small budget of the broker allows.
+// if its topic is a target or has the prefix of schedule topics, and otherwise as far as a small budget of the broker allows.
 func (s *Service) RefuseInstructions(topic string, h batch.Header) *batch.Refusal {
 	c := s.cache()
 	scheduleTopic := c.scheduleOf[topic]
-	if !c.image.IsOpen(metadata.GateSchedules) || h.Codec() != compress.None && scheduleTopic == "" && !s.sampler.admits(len(h)) {
+	isLikely := scheduleTopic != "" || strings.HasPrefix(topic, config.SchedulePrefix)
+	if !c.image.IsOpen(metadata.GateSchedules) || h.Codec() != compress.None && !isLikely && !s.sampler.admits(len(h)) {
 		return nil
-	}
-	advice := "Send it to " + scheduleTopic + "."
-	if scheduleTopic == "" {
-		advice = fmt.Sprintf("Create one with 'kraftgo topic create %s --config kraftgo.schedule.target=%s', and send it there.",
-			escape.Argument(config.SchedulePrefix+topic), escape.Word(topic))
 	}
 	var refusal *batch.Refusal
 	var index int32
@@ -118,7 +115,7 @@ func (s *Service) RefuseInstructions(topic string, h batch.Header) *batch.Refusa
 	_ = h.EachRecord(schedule.AllRecords, func(r *batch.Record) bool {
 		for header := range r.AllHeaders() {
 			if schedule.IsInstruction(header.Key) {
-				refusal = refuseRecord(index, wire.ErrInvalidRecord, fmt.Sprintf("The record has the header %.80q, but %s is no schedule topic. %s", header.Key, topic, advice))
+				refusal = refuseRecord(index, wire.ErrInvalidRecord, fmt.Sprintf("The record has the header %.80q, but %s is no schedule topic. %s", header.Key, topic, adviceFor(topic, scheduleTopic)))
 				return false
 			}
 		}
@@ -126,6 +123,18 @@ func (s *Service) RefuseInstructions(topic string, h batch.Header) *batch.Refusa
 		return true
 	})
 	return refusal
+}
+
+// adviceFor says where the timers for an ordinary topic belong. scheduleTopic delivers to that, or is "".
+func adviceFor(topic, scheduleTopic string) string {
+	switch {
+	case scheduleTopic != "":
+		return "Send it to " + scheduleTopic + "."
+	case strings.HasPrefix(topic, config.SchedulePrefix):
+		return "Delete it, and create it again with the setting " + config.ScheduleTarget + "."
+	}
+	return fmt.Sprintf("Create one with 'kraftgo topic create %s --config kraftgo.schedule.target=%s', and send it there.",
+		escape.Argument(config.SchedulePrefix+topic), escape.Word(topic))
 }
 
 const (

@@ -190,6 +190,20 @@ func TestAScheduleTopicNeedsPermissionsOnItsTarget(t *testing.T) {
 	}
 }
 
+func TestNoProducerCreatesAnOrdinaryTopicForItsTimers(t *testing.T) {
+	t.Parallel()
+	request := kmsg.NewPtrMetadataRequest()
+	request.AllowAutoTopicCreation = true
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: new("schedule.t")}, {Topic: new("scheduled")}}
+	response, err := request.RequestWith(nodetest.Context(t), nodetest.Client(t, kraftgotest.Start(t, nil)))
+	check(t, err)
+	for _, topic := range response.Topics {
+		if isCreated := topic.ErrorCode == 0; isCreated != (*topic.Topic == "scheduled") {
+			t.Errorf("%s has the code %d, want that only a name without the prefix is created", *topic.Topic, topic.ErrorCode)
+		}
+	}
+}
+
 func TestSchedulesBeginAtTheirLevel(t *testing.T) {
 	t.Parallel()
 	n, ctx := kraftgotest.Start(t, nil), nodetest.Context(t)
