@@ -57,6 +57,7 @@ const (
 	ShareGroupBlocked         ProblemKind = "share-group-blocked"
 	ShareContentWithheld      ProblemKind = "share-content-withheld"
 	TimersPaused              ProblemKind = "timers-paused"
+	TimersLate                ProblemKind = "timers-late"
 	TimersHoldLog             ProblemKind = "timers-hold-log"
 	CertificateExpiring       ProblemKind = "certificate-expiring"
 	CertificateExpired        ProblemKind = "certificate-expired"

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/metadata/config"
@@ -38,6 +39,11 @@ func ScheduleNotes(topic string, s *operate.Schedule) (notes []operate.Problem) 
 		}
 		notes = append(notes, operate.Problem{Kind: operate.TimersPaused, Severity: operate.Note, Broker: operate.NoBroker, Topics: []string{topic},
 			Text: fmt.Sprintf("schedule topic %s is paused, and has overdue timers", topic), Next: next})
+	}
+	if !s.IsPaused && s.Overdue > 0 && s.NextDue != nil && time.Since(*s.NextDue) > time.Minute {
+		notes = append(notes, operate.Problem{Kind: operate.TimersLate, Severity: operate.Note, Broker: operate.NoBroker, Topics: []string{topic},
+			Text: fmt.Sprintf("schedule topic %s has timers that are over a minute late", topic),
+			Next: fmt.Sprintf("'kraftgo topic describe %s' shows a failure; otherwise they wait behind others, or for an open transaction with their ids", escape.Argument(topic))})
 	}
 	var oversized []operate.TopicPartition
 	var names []string

@@ -310,6 +310,8 @@ var Table = []Row{
 			"'kraftgo cluster health' names the user who needs the permission to read it."}},
 	{Name: "timers-paused", Report: responses, Section: applications, NoAlert: chosenState,
 		Meaning: "A [paused](scheduling.md#pause-drain-and-delete) schedule topic has overdue timers. It delivers them when you resume it."},
+	{Name: "timers-late", Report: responses, Section: applications, NoAlert: slowerClients,
+		Meaning: "Timers are over a minute late. The usual causes are a backlog, and an [open transaction](scheduling.md#limits) that may still cancel them."},
 	{Name: "timers-hold-log", Report: responses, Section: applications, NoAlert: keptLonger,
 		Meaning: "A pending timer [keeps all later records](scheduling.md#limits), beyond `retention.bytes`. Give long delays a schedule topic of their own."},
 
