@@ -139,6 +139,9 @@ func checkTarget(t *metadata.Topic, name string, partitions int, state string) *
 		return refuse(wire.ErrInvalidConfig, "The target %s does not exist. Create it first.", name)
 	case len(t.Partitions) == partitions, len(t.Partitions) > partitions && state == config.ScheduleDraining:
 		return nil
+	case len(t.Partitions) < partitions:
+		return refuse(wire.ErrInvalidPartitions, "A schedule topic needs as many partitions as its target, but %s has %d, and the schedule topic %d. "+
+			"Add partitions to the target, or create the schedule topic without a number of partitions.", name, len(t.Partitions), partitions)
 	}
 	return refuse(wire.ErrInvalidPartitions, "A schedule topic needs as many partitions as its target, but %s has %d, and the schedule topic %d. "+
 		"Create a schedule topic without a number of partitions. An older one can deliver its rest to a larger target with %s=%s.",

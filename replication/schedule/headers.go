@@ -85,6 +85,8 @@ func ParseInstruction(r *batch.Record, appended wire.Timestamp, delayMs int64) (
 		return Instruction{}, errors.New("a record with the header " + HeaderID + " needs a key, so that later records with that id reach its partition")
 	case isCancel && id == nil:
 		return Instruction{}, errors.New("a record with the header " + HeaderCancel + " needs the key and the header " + HeaderID + " of the timer")
+	case isCancel && len(cancel) == 0 && (at != nil || after != nil): // a program may send its unset fields as empty headers
+		return Instruction{}, errors.New("the record has a time, and an empty header " + HeaderCancel + "; give that the text true or false")
 	case isCancel:
 		return Instruction{ID: id, IsCancel: true}, nil
 	}

@@ -63,6 +63,7 @@ func TestARefusalNamesTheHeaderAndItsForm(t *testing.T) {
 		{key, []string{HeaderAfter, "1", HeaderID, ""}, HeaderID + " is empty"},
 		{nil, []string{HeaderAfter, "1", HeaderID, "a"}, "needs a key"},
 		{key, []string{HeaderCancel, "true"}, "needs the key and the header " + HeaderID},
+		{key, []string{HeaderCancel, "", HeaderID, "a", HeaderAfter, "1"}, "the text true or false"},
 		{key, []string{HeaderCancel, "no", HeaderID, "a"}, "want the text true"},
 	} {
 		if _, err := ParseInstruction(recordWith(t, c.key, c.headers...), start, NoDelay); err == nil || !strings.Contains(err.Error(), c.want) {
