@@ -9,7 +9,9 @@
 //
 //   - the store is lost or damaged, or has another history of the log: the table is built from the log's start;
 //   - the log is damaged where the table lacks it: the replica lets another one lead, and waits for the
-//     repair. The damage may hide a step or a cancellation, so it is never passed over;
+//     repair. The damage may hide a step or a cancellation, so only an operator can give it up;
+//   - files of the log are lost: the table waits until they are copied back. If no replica has them, the
+//     log gives them up as any other does, and their steps and cancellations are lost with them;
 //   - the target is missing, mirrored, full or short of replicas: the partition waits, and the duty
 //     [background.Timers] fails with the reason. Other targets get their records;
 //   - the target's settings have changed since a record was accepted: it is delivered all the same;
