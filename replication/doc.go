@@ -34,8 +34,9 @@
 //	           sent offset rises (Cursor)         confirmed offset rises (FollowerFetched)
 //
 // A [Window] bounds the responses and bytes in flight, and makes records linger for a small part of a
-// round trip. The responses for one partition form a [Run]. After an error, a truncation, another leader
-// epoch or any other change of its log, the follower begins a new run, and drops what is left of the old.
+// round trip, and large batches for some milliseconds. The responses for one partition form a [Run].
+// After an error, a truncation, another leader epoch or any other change of its log, the follower begins
+// a new run, and drops what is left of the old.
 //
 // Code behind a condition such as mutant.PlainEpochLookup.On() makes a known mistake, to prove that
 // the tests find it (see package wire/mutant). In a normal build, such a condition is always false.
