@@ -17,7 +17,7 @@
 //   - The explorer finds M1, M4, M5, M6, M7 and M21 within the bounds that CI uses. M2 and M3 need
 //     more leaders or more delays than those bounds allow. M22 needs a leader whose log changes
 //     while it sends a response, and the explorer has none.
-//   - The simulation of real nodes finds M1 with a scripted test, and M7 with one seed in several
+//   - The simulation of real nodes finds M1 with the fault "successor", and M7 with one seed in several
 //     hundred. It finds most mistakes from M31 on too. The explorer of package
 //     storage/logcopy finds M34.
 //

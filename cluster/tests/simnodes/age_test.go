@@ -46,10 +46,8 @@ const (
 // leaderOf returns the replica that leads a partition, or nil.
 func (d *dataSimulation) leaderOf(topic string, partition int) *replica.Partition {
 	if t := d.newest().Topic(topic); t != nil {
-		for _, x := range d.nodes {
-			if x.ready() && x.currentProcess().Dir().Broker == t.Partitions[partition].Leader {
-				return x.replica(t, partition)
-			}
+		if x := d.nodeOf(t.Partitions[partition].Leader); x != nil {
+			return x.replica(t, partition)
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@
 //   - Connections are refused or dropped in one direction while the process lives, and names are stale.
 //   - With "late messages", single requests and responses of raft overtake each other. No term may have two winners.
 //   - The metadata reaches one broker late, and a node may start without its coordinators' store.
+//   - With "successor", a leader is killed just after an acknowledgement, and the next one before it answers a fetch.
 //   - A supervisor stops or wipes one node after the other whenever the probes allow it. That must
 //     never lose the quorum or a record.
 //   - After a "power cut" of all nodes, a minority stays silent. The others must lead each synced

@@ -44,6 +44,7 @@ var dataFaults = map[string]dataFault{
 	"rot":       flipBit,
 	"unclean":   electUncleanly,
 	"lost file": loseTimerFile,
+	"successor": killLeaderAndSuccessor,
 	// The node is cut off from all other nodes and from the clients.
 	"isolate": func(d *dataSimulation, x *simNode) func() {
 		return d.cutHosts(x, append(d.others(x), simulated.ClientHost), true, true)
@@ -143,13 +144,7 @@ func (d *dataSimulation) allReplicated() bool {
 // awaitAllReplicated waits up to five seconds until allReplicated returns true, and reports whether
 // it did.
 func (d *dataSimulation) awaitAllReplicated() bool {
-	for range 50 {
-		if d.allReplicated() {
-			return true
-		}
-		d.pause(100 * time.Millisecond)
-	}
-	return false
+	return d.catchMoment(5*time.Second, 100*time.Millisecond, d.allReplicated)
 }
 
 // keepsTwoEligible reports whether two replicas stay eligible when all nodes are down. With a minimum
@@ -265,6 +260,16 @@ func storedRecoveryPoint(files vfs.FS, dir string) (wire.Offset, error) {
 	return 0, err
 }
 
+// nodeOf returns the node that serves as a broker, or nil if none does.
+func (d *dataSimulation) nodeOf(broker wire.BrokerID) *simNode {
+	for _, x := range d.nodes {
+		if n := x.currentProcess(); n != nil && n.IsServing() && n.Dir().Broker == broker {
+			return x
+		}
+	}
+	return nil
+}
+
 // others returns the hosts of all nodes except x.
 func (d *dataSimulation) others(x *simNode) (hosts []string) {
 	for _, y := range d.nodes {
@@ -303,7 +308,7 @@ func (d *dataSimulation) note(format string, args ...any) {
 }
 
 // exclusiveFaults are the faults during which there must be no other fault.
-var exclusiveFaults = []string{"blackout", "wipe", "rot", "unclean", "lost file", "supervisor", "move and power", "power cut", "older copy", "storage stalls"}
+var exclusiveFaults = []string{"blackout", "wipe", "rot", "unclean", "lost file", "successor", "supervisor", "move and power", "power cut", "older copy", "storage stalls"}
 
 // outages are the faults during which the other nodes go on without the faulty one.
 var outages = []string{"kill", "stop", "power", "isolate", "apart", "deaf", "mute", "refuse", "firewall", "stale name", "suspend"}

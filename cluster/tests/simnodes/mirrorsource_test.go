@@ -132,12 +132,7 @@ func (m *simMirror) leaderOf(topic string) *simNode {
 	if image == nil || image.Topic(topic) == nil {
 		return nil
 	}
-	for _, x := range m.nodes {
-		if n := x.currentProcess(); x.ready() && n != nil && n.Dir().Broker == image.Topic(topic).Partitions[0].Leader {
-			return x
-		}
-	}
-	return nil
+	return m.nodeOf(image.Topic(topic).Partitions[0].Leader)
 }
 
 // drawWhim returns a whim for all topics, or for one of those above.

@@ -140,11 +140,8 @@ func (d *dataSimulation) startWorkload() bool {
 func (d *dataSimulation) drawNode() *simNode {
 	if m := d.newest(); m != nil && m.Topic(workload.CompactedTopic) != nil && d.random.IntN(2) == 0 {
 		partitions := m.Topic(workload.CompactedTopic).Partitions
-		leader := partitions[d.random.IntN(len(partitions))].Leader
-		for _, x := range d.nodes {
-			if x.ready() && x.currentProcess().Dir().Broker == leader {
-				return x
-			}
+		if x := d.nodeOf(partitions[d.random.IntN(len(partitions))].Leader); x != nil {
+			return x
 		}
 	}
 	return d.nodes[d.random.IntN(len(d.nodes))]
