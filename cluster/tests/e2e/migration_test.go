@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -151,6 +152,10 @@ func TestANodeThatMissedTheFinalizeCompletesTheQuorum(t *testing.T) {
 	}
 	peer.stop()
 	lost.kill()
+	// This cache may or may not have the finalize yet. Without it, the peer knows the level only from its Raft log.
+	if err := os.Remove(filepath.Join(peer.dir, "metadata", "feed.log")); err != nil {
+		t.Fatal(err)
+	}
 
 	peer.program, late.program = m.current, m.current
 	peer.launch("start")
