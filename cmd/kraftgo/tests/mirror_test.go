@@ -16,6 +16,8 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/tier"
 	"github.com/kraftgo/kraftgo/cluster/kraftgotest/wait"
+	"github.com/kraftgo/kraftgo/cluster/operate"
+	"github.com/kraftgo/kraftgo/cluster/operate/access"
 	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest"
 	"github.com/kraftgo/kraftgo/cmd/kraftgo/internal/commandtest/texttest"
@@ -49,6 +51,26 @@ func openTransaction(t *testing.T, node *kraftgotest.Node, topic string) *kgo.Cl
 }
 
 var readOrders = []string{"consume", "orders", "--from", "start", "--until", "end", "--isolation", "read_uncommitted"}
+
+func TestAMirrorSuggestsNoUserThatCannotBeAdded(t *testing.T) {
+	t.Parallel()
+	sh := commandtest.NewShell(t)
+	source := startSource(t, sh)
+	sh.StartBroker(t, nil)
+	client, err := kgo.NewClient(kgo.SeedBrokers(source.Client()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := access.SetPassword(t.Context(), operate.NewClient(client), "*", "a long password", access.Credential{Mechanism: "SCRAM-SHA-256", Iterations: 4096}); err != nil {
+		t.Fatal(err)
+	}
+	plan := sh.Must(t, "", "mirror", "create", "old", "--from", source.Client(), "--dry-run")
+	commandtest.WantTexts(t, plan, "missing user:", "a user cannot have the name *")
+	if strings.Contains(plan, "user add") {
+		t.Errorf("the plan suggests a command that is refused:\n%s", plan)
+	}
+}
 
 func TestAMirrorFromItsCreationToItsCutOver(t *testing.T) {
 	t.Parallel()

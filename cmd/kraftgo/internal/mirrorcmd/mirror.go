@@ -302,6 +302,10 @@ func addOmissions(t *output.Table, notCarried []mirrors.Omitted, missingUsers []
 		t.AddLine("not copied: %s", o)
 	}
 	for _, user := range missingUsers {
+		if err := syntax.CheckUserName(user); err != nil { // Kafka takes any name
+			t.AddLine("missing user: %s; %v", escape.Name(user), err)
+			continue
+		}
 		t.AddLine("missing user: %s; passwords cannot be copied, and 'kraftgo user add %s' sets one", escape.Name(user), escape.Argument(user))
 	}
 }
