@@ -42,7 +42,7 @@ import (
 //   - after a point of another writer has appeared, the cluster writes and deletes nothing.
 //
 // Meanwhile the clocks of nodes jump, nodes are killed between their requests to the bucket, and topics are deleted and
-// undeleted, and copied from points (undelete_test.go).
+// undeleted, and copied from points (undelete_test.go, undeletetimers_test.go).
 type simBackup struct {
 	*dataSimulation
 	random      *rand.Rand
@@ -53,6 +53,7 @@ type simBackup struct {
 	isTiered    bool // see tiering_test.go
 	// timersRestoredTo is the time of the point from which restoreTimers has restored both topics; zero: it has not.
 	timersRestoredTo time.Time
+	undeletedTimers  []undeletedTimers // of undeleteTimers, until it has ended
 
 	mu              sync.Mutex // no other lock is taken under it
 	sentAt, ackedAt []time.Time
@@ -120,6 +121,7 @@ func (b *simBackup) start() (end func()) {
 		running.Go(func() { b.undeleteTopics(ctx) })
 		running.Go(func() { b.copyFromPoints(ctx) })
 		running.Go(func() { b.restoreTimers(ctx) })
+		running.Go(func() { b.undeleteTimers(ctx) })
 		b.startTiering(ctx, kadm.NewClient(client), &running)
 	}
 	running.Go(func() {
@@ -213,6 +215,7 @@ func (b *simBackup) checkEnd() {
 	if !b.timersRestoredTo.IsZero() {
 		b.resumeTimers(b.dataSimulation, restoredTarget, b.timersRestoredTo, topicResource(config.SchedulePrefix+restoredTarget), config.ScheduleState)
 	}
+	b.checkUndeletedTimers()
 	if b.checkTiering(); b.hasFailed() {
 		return
 	}

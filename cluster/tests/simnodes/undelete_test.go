@@ -79,14 +79,19 @@ func (b *simBackup) undeleteTopics(ctx context.Context) {
 	defer func() { u.admin.Close(); u.producer.Close() }()
 	for number := 0; ctx.Err() == nil; number++ {
 		u.topic, u.acked, u.committed = fmt.Sprint("undeleted-", number), map[int64]string{}, -1
-		b.repeat(ctx, func(ctx context.Context) bool {
-			_, _ = kadm.NewClient(u.admin).CreateTopic(ctx, 1, 3, map[string]*string{"min.insync.replicas": new("2")}, u.topic) // the metadata shows the result
-			t, _ := b.newestTopic(u.topic)
-			return t != nil
-		})
+		u.create(ctx, u.topic, map[string]*string{"min.insync.replicas": new("2")})
 		for u.cycle(ctx) {
 		}
 	}
+}
+
+// create makes a topic with one partition.
+func (u *undeleter) create(ctx context.Context, name string, settings map[string]*string) {
+	u.repeat(ctx, func(ctx context.Context) bool {
+		_, _ = kadm.NewClient(u.admin).CreateTopic(ctx, 1, 3, settings, name) // the metadata shows the result
+		t, _ := u.newestTopic(name)
+		return t != nil
+	})
 }
 
 // awaitTopic returns the id of the topic when all running nodes know it. A node without the topic may
@@ -109,23 +114,29 @@ func (u *undeleter) cycle(ctx context.Context) bool {
 		return false
 	}
 	u.write(ctx)
+	r, ok := u.deleteAndUndelete(ctx, id)
+	u.producer.PurgeTopicsFromClient(u.topic) // its sequence begins at 0 again
+	return ok && u.check(ctx, r)
+}
+
+// deleteAndUndelete reports whether the topic with an id has come back.
+func (u *undeleter) deleteAndUndelete(ctx context.Context, id wire.TopicID) (r backupstatus.TopicRestore, ok bool) {
 	deletedAt := time.Now()
 	if !u.deleteTopic(ctx, u.admin, u.topic, id) {
-		return false
+		return r, false
 	}
-	u.producer.PurgeTopicsFromClient(u.topic) // its sequence begins at 0 again
 	u.admin.PurgeTopicsFromClient(u.topic)
 	u.pause(time.Duration(u.random.IntN(2)*u.random.IntN(4000)) * time.Millisecond)
 	cluster := operate.NewClient(u.admin)
-	r, ok := u.bringBack(ctx, cluster, u.topic, func(ctx context.Context) (backupstatus.TopicRestore, error) {
+	r, ok = u.bringBack(ctx, cluster, u.topic, func(ctx context.Context) (backupstatus.TopicRestore, error) {
 		return backups.UndeleteTopic(ctx, cluster, u.topic, backupstatus.TopicOptions{DeletedID: id.String()})
 	})
 	// A request that the last cycle gave up may still have waited at the controller, for the earlier topic.
 	if !ok || trueTime(r.BeganAt).Before(deletedAt) {
-		return false
+		return r, false
 	}
 	_, ok = u.awaitTopic(ctx)
-	return ok && u.check(ctx, r)
+	return r, ok
 }
 
 func (u *undeleter) write(ctx context.Context) {
