@@ -128,13 +128,11 @@ func TestFlippedBitsAreRepairedUnderLoad(t *testing.T) {
 	}
 	t.Log(v)
 	for p := range partitions {
-		var contents []string
-		for _, n := range nodes {
-			await("all replicas have the same records", func() bool {
-				contents = append(contents, partitionContent(t, n, p))
-				return contents[0] == contents[len(contents)-1]
-			})
-		}
+		// Each try reads the first node again, since it too may be a follower that is behind.
+		await("all replicas have the same records", func() bool {
+			first := partitionContent(t, nodes[0], p)
+			return partitionContent(t, nodes[1], p) == first && partitionContent(t, nodes[2], p) == first
+		})
 	}
 }
 
