@@ -8,6 +8,7 @@ import (
 
 	"github.com/kraftgo/kraftgo/cluster/operate"
 	"github.com/kraftgo/kraftgo/cluster/operate/mirrors"
+	"github.com/kraftgo/kraftgo/cluster/operate/syntax"
 	"github.com/kraftgo/kraftgo/storage/base/escape"
 )
 
@@ -134,7 +135,11 @@ func mirrorTopics(_ context.Context, m mirrors.Mirror) (*content, error) {
 func mirrorOmissions(_ context.Context, m mirrors.Mirror) (*content, error) {
 	t := newTable("Nothing was left out.", "Kind", "Name", "Reason")
 	for _, user := range m.MissingUsers {
-		t.add(text("user"), text(escape.Name(user)), text("passwords cannot be copied; add the user on the Security page"))
+		reason := "passwords cannot be copied; add the user on the Security page"
+		if err := syntax.CheckUserName(user); err != nil { // Kafka takes any name
+			reason = err.Error()
+		}
+		t.add(text("user"), text(escape.Name(user)), text(reason))
 	}
 	for _, o := range m.NotCarried {
 		t.add(text(o.Kind), text(escape.Name(o.Name)), text(o.Reason))
