@@ -1,6 +1,7 @@
 package failures
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -193,21 +194,31 @@ func TestDescribeQuorumShowsSinceWhenAVoterIsBehind(t *testing.T) {
 	wait.Long(t)
 	t.Parallel()
 	nodes := nodetest.StartThree(t)
-	wait.Until(t, "all voters have caught up", func() bool {
-		states := nodetest.VoterStates(t, nodes[0])
-		return len(states) == 3 && states[2].LastCaughtUpTimestamp > 0 && states[3].LastCaughtUpTimestamp > 0
-	})
-	before := nodetest.VoterStates(t, nodes[0])[3].LastCaughtUpTimestamp
-	nodes[2].Stop()
-	nodetest.CreateTopic(t, nodes[0], "after", 1, nil)
-	dead := nodetest.VoterStates(t, nodes[0])[3]
-	if dead.LastCaughtUpTimestamp < before || dead.LastFetchTimestamp < dead.LastCaughtUpTimestamp {
-		t.Fatalf("the stopped voter had last caught up at %d and last fetched at %d; want both times to be %d or later, and the second not to be before the first", dead.LastCaughtUpTimestamp, dead.LastFetchTimestamp, before)
-	}
-	wait.Until(t, "the other voter has a later time", func() bool {
-		return nodetest.VoterStates(t, nodes[0])[2].LastCaughtUpTimestamp > dead.LastCaughtUpTimestamp
-	})
-	if now := nodetest.VoterStates(t, nodes[0])[3].LastCaughtUpTimestamp; now != dead.LastCaughtUpTimestamp {
-		t.Errorf("the stopped voter had caught up at %d, want %d as before", now, dead.LastCaughtUpTimestamp)
+	// A new leader knows no times of a voter that is down. So the times are compared only within one term.
+	for deadline := wait.NewDeadline(t); ; nodetest.Resume(t, nodes[2]) {
+		deadline.Check("each try has met an election")
+		term := nodetest.DescribeQuorum(t, nodes[0]).LeaderEpoch
+		wait.Until(t, "all voters have caught up", func() bool {
+			states := nodetest.VoterStates(t, nodes[0])
+			return len(states) == 3 && states[2].LastCaughtUpTimestamp > 0 && states[3].LastCaughtUpTimestamp > 0
+		})
+		before := nodetest.VoterStates(t, nodes[0])[3].LastCaughtUpTimestamp
+		nodes[2].Stop()
+		nodetest.CreateTopic(t, nodes[0], fmt.Sprint("after-", term), 1, nil)
+		dead := nodetest.VoterStates(t, nodes[0])[3]
+		wait.Until(t, "the other voter has a later time", func() bool {
+			return nodetest.VoterStates(t, nodes[0])[2].LastCaughtUpTimestamp > dead.LastCaughtUpTimestamp
+		})
+		now := nodetest.VoterStates(t, nodes[0])[3].LastCaughtUpTimestamp
+		if nodetest.DescribeQuorum(t, nodes[0]).LeaderEpoch != term {
+			continue
+		}
+		if dead.LastCaughtUpTimestamp < before || dead.LastFetchTimestamp < dead.LastCaughtUpTimestamp {
+			t.Fatalf("the stopped voter had last caught up at %d and last fetched at %d; want both times to be %d or later, and the second not to be before the first", dead.LastCaughtUpTimestamp, dead.LastFetchTimestamp, before)
+		}
+		if now != dead.LastCaughtUpTimestamp {
+			t.Errorf("the stopped voter had caught up at %d, want %d as before", now, dead.LastCaughtUpTimestamp)
+		}
+		return
 	}
 }

@@ -189,6 +189,16 @@ func VoterLogEnds(t *testing.T, n *kraftgotest.Node) map[int32]int64 {
 // VoterStates returns the state of each voter from DescribeQuorum, by broker id.
 func VoterStates(t *testing.T, n *kraftgotest.Node) map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
 	t.Helper()
+	out := map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{}
+	for _, v := range DescribeQuorum(t, n).CurrentVoters {
+		out[v.ReplicaID] = v
+	}
+	return out
+}
+
+// DescribeQuorum returns the state of the quorum, as a node tells it to clients.
+func DescribeQuorum(t *testing.T, n *kraftgotest.Node) kmsg.DescribeQuorumResponseTopicPartition {
+	t.Helper()
 	r := kmsg.NewPtrDescribeQuorumRequest()
 	p := kmsg.NewDescribeQuorumRequestTopicPartition()
 	topic := kmsg.NewDescribeQuorumRequestTopic()
@@ -198,11 +208,7 @@ func VoterStates(t *testing.T, n *kraftgotest.Node) map[int32]kmsg.DescribeQuoru
 	if err != nil || len(a.Topics) != 1 || len(a.Topics[0].Partitions) != 1 {
 		t.Fatalf("describe the quorum: got %+v, %v; want one partition", a, err)
 	}
-	out := map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{}
-	for _, v := range a.Topics[0].Partitions[0].CurrentVoters {
-		out[v.ReplicaID] = v
-	}
-	return out
+	return a.Topics[0].Partitions[0]
 }
 
 // CountLeaders returns how many different brokers lead partitions of the list.
