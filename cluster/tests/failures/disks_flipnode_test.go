@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -107,7 +108,10 @@ func (n *flipNode) fill() map[string]string {
 			n.must(n.start(scrubbing))
 		}
 		n.write(round)
-		if round == 1 {
+		switch round {
+		case 0: // only this run takes snapshots, and on a fast machine it would end before the first
+			n.awaitFiles("metadata/snapshots/*/meta.crc")
+		case 1:
 			n.awaitFiles("tiered-0/tier", "compacted-0/cleaned-offset", "kraftgo.scrub")
 		}
 	}
@@ -118,13 +122,15 @@ func (n *flipNode) fill() map[string]string {
 	return images
 }
 
-// awaitFiles waits until each of some files is in one of the log directories.
-func (n *flipNode) awaitFiles(names ...string) {
-	for _, name := range names {
-		wait.Until(n.t, name+" exists", func() bool {
-			_, inFirst := os.Stat(filepath.Join(n.root, "data", "logs", name))
-			_, inSecond := os.Stat(filepath.Join(n.root, "second", name))
-			return inFirst == nil || inSecond == nil
+// awaitFiles waits until each pattern matches a file in the data directory or in one of the log directories.
+func (n *flipNode) awaitFiles(patterns ...string) {
+	for _, pattern := range patterns {
+		wait.Until(n.t, pattern+" exists", func() bool {
+			return slices.ContainsFunc([]string{"data", "data/logs", "second"}, func(dir string) bool {
+				found, err := filepath.Glob(filepath.Join(n.root, dir, pattern))
+				n.must(err)
+				return len(found) > 0
+			})
 		})
 	}
 }
