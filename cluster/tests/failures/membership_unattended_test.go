@@ -3,6 +3,7 @@ package failures
 import (
 	"context"
 	"encoding/json"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,6 +48,16 @@ func (u *unattendedNode) start(ctx context.Context, seeds []string, b cluster.Be
 	return err
 }
 
+// allowsRestart reports whether the node passes the probe for rolling restarts.
+func (u *unattendedNode) allowsRestart() bool {
+	r, err := http.Get("http://" + u.node.Address().Admin + "/readyz")
+	if err != nil {
+		return false
+	}
+	defer r.Body.Close()
+	return r.StatusCode == http.StatusOK
+}
+
 // Three nodes start at the same time with empty directories and the same arguments, as containers
 // may do. Together they create one cluster. Later two of them restart with their directories, and
 // the third with an empty one. All three are in the same cluster again.
@@ -80,6 +91,10 @@ func TestNodesThatStartTogetherAreOneCluster(t *testing.T) {
 			} else if got != id {
 				t.Errorf("round %d: node %d is in cluster %s, want %s", round, i, got, id)
 			}
+		}
+		if round == 0 {
+			// A node serves clients a moment before it has its vote. Until then, the founder's directory must not be lost.
+			wait.Until(t, "all voters have the metadata log", nodes[0].allowsRestart)
 		}
 		var stopping sync.WaitGroup
 		for _, u := range nodes {
