@@ -63,6 +63,7 @@
 //     one failed write;
 //   - only raft's main loop gets heartbeats, since otherwise two nodes can lead one term (heartbeat.go);
 //   - the candidate of a vote is written before its term (vote.go);
+//   - a voter also elects a candidate whose promotion it has missed (newvoter.go);
 //   - a deposed leader sends no more entries (followers.go);
 //   - a follower accepts the entries within and behind its snapshot, installs no snapshot of entries that
 //     it has, and commits only entries that a request has confirmed (snapshotedge.go);

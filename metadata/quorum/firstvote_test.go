@@ -70,3 +70,32 @@ func TestASilentVoterDoesNotSplitTheFirstVote(t *testing.T) {
 		}
 	})
 }
+
+// As above, but the copy is so old that it knows neither of the other two voters, and the one that was cut off keeps running.
+func TestAVoterFromAnOlderCopyElectsNoShorterLogOfANewVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, first := startThreeVoters(t)
+		<-time.After(time.Second)
+		restored, oldCopy := first[1], t.TempDir()
+		must(t, os.CopyFS(oldCopy, os.DirFS(restored.opts.Dir)))
+		complete, lagging := openNode(t, n, 4), openNode(t, n, 5)
+		changeMember(t, first, complete, Stage, Promote)
+		changeMember(t, first, lagging, Stage, Promote)
+		changeMember(t, first, first[2], Remove)
+		must(t, first[0].Close(), first[2].Close())
+		all := []*voter{restored, complete, lagging}
+		changeMember(t, all, first[0], Remove)
+		<-time.After(time.Second)
+
+		n.setIsolated(lagging.addr, true)
+		index := commitSetting(t, waitForLeader(t, all[:2]), 1)
+		must(t, restored.Close(), complete.Close())
+		<-time.After(time.Second)
+		n.setIsolated(lagging.addr, false)
+		restored.restart(t, n, oldCopy, time.Second)
+		complete.restart(t, n, complete.opts.Dir, time.Second)
+		if leader := waitForLeader(t, all); leader != complete {
+			t.Errorf("%s leads; want %s, which alone has the committed command %d", leader.addr, complete.addr, index)
+		}
+	})
+}

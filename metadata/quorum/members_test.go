@@ -218,42 +218,48 @@ func startThreeVoters(t *testing.T) (*network, []*voter) {
 	n := newNetwork()
 	var all []*voter
 	for i := range 3 {
-		v := &voter{store: &flakyStore{}, id: wire.UUID{byte(i + 1)}, addr: fmt.Sprintf("n%d:9093", i+1), fatal: make(chan error, 8)}
-		local := feed.NewLocalCopy(feed.Options{})
-		t.Cleanup(local.Close)
-		q, err := Open(Options{
-			Dir: t.TempDir(), ID: v.id, Address: v.addr, Bootstrap: i == 0, Metadata: local, Streams: n.addHost(v.addr),
-			ElectionTimeout: 200 * time.Millisecond, WriteDeadline: 3 * time.Second,
-			Fatal:     func(err error) { v.fatal <- err },
-			WrapStore: func(s Store) Store { v.store.Store = s; return v.store },
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		v.Quorum = q
-		t.Cleanup(func() {
-			if err := q.Close(); err != nil {
-				t.Error(err)
-			}
-		})
-		all = append(all, v)
+		all = append(all, openNode(t, n, i+1))
 	}
 	for _, v := range all[1:] {
-		for _, kind := range []ChangeKind{Stage, Promote} {
-			l := waitForLeader(t, all)
-			s, err := l.Status()
-			if err == nil {
-				err = l.ChangeMembers(t.Context(), Change{kind, v.id, v.addr}, s.Members)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
+		changeMember(t, all, v, Stage, Promote)
 	}
 	// Two voters are enough to commit a change, so the third one may not have responded yet.
 	wait.Until(t, "both followers have responded", func() bool { return all[0].CanTakeOver(all[1].id) && all[0].CanTakeOver(all[2].id) })
 	synctest.Wait()
 	return n, all
+}
+
+// openNode opens a node with an empty directory, which is closed at the end of the test. Number 1 founds the quorum.
+func openNode(t *testing.T, n *network, number int) *voter {
+	t.Helper()
+	v := &voter{store: &flakyStore{}, id: wire.UUID{byte(number)}, addr: fmt.Sprintf("n%d:9093", number), fatal: make(chan error, 8)}
+	local := feed.NewLocalCopy(feed.Options{})
+	t.Cleanup(local.Close)
+	q, err := Open(Options{
+		Dir: t.TempDir(), ID: v.id, Address: v.addr, Bootstrap: number == 1, Metadata: local, Streams: n.addHost(v.addr),
+		ElectionTimeout: 200 * time.Millisecond, WriteDeadline: 3 * time.Second,
+		Fatal:     func(err error) { v.fatal <- err },
+		WrapStore: func(s Store) Store { v.store.Store = s; return v.store },
+	})
+	must(t, err)
+	v.Quorum = q
+	t.Cleanup(func() {
+		if err := q.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return v
+}
+
+// changeMember lets the leader among all commit changes of a member, one after the other.
+func changeMember(t *testing.T, all []*voter, member *voter, kinds ...ChangeKind) {
+	t.Helper()
+	for _, kind := range kinds {
+		leader := waitForLeader(t, all)
+		s, err := leader.Status()
+		must(t, err)
+		must(t, leader.ChangeMembers(t.Context(), Change{kind, member.id, member.addr}, s.Members))
+	}
 }
 
 // waitForLeader waits until one of the given members leads, and returns this member.

@@ -114,6 +114,7 @@ func (t *transport) forward() {
 
 // pass waits until raft's main loop takes a request, or the transport is closed.
 func (t *transport) pass(call raft.RPC) {
+	t.firstVote.quorum.Load().vouchForCandidate(call.Command)
 	select {
 	case t.incoming <- call:
 	case <-t.closed:
