@@ -12,6 +12,7 @@ import (
 	"github.com/kraftgo/kraftgo/cluster/datadir"
 	"github.com/kraftgo/kraftgo/cluster/peers/gossip"
 	"github.com/kraftgo/kraftgo/cluster/peers/rpc"
+	"github.com/kraftgo/kraftgo/storage/base/backoff"
 	"github.com/kraftgo/kraftgo/wire"
 )
 
@@ -46,6 +47,12 @@ const checkTimeout = time.Second
 // startCheckTimeout replaces checkTimeout at the start. A later check is repeated, but after this one
 // the node serves clients, so a node that is only busy must have time to object.
 const startCheckTimeout = 5 * time.Second
+
+var errOtherQuorum = errors.New("belongs to another quorum")
+
+// formerLeaderTime is for how long a node may still name the leader before this one. That leader
+// notices its end within maxLeaderSilence, and the node's trust in it lasts as long again.
+const formerLeaderTime = 2 * maxLeaderSilence
 
 // requestQuorumView returns what a node knows of the quorum.
 func requestQuorumView(ctx context.Context, c *rpc.Client) (view quorumView, err error) {
@@ -134,10 +141,10 @@ func (s *ForkDetector) checkOther(ctx context.Context, t Target, lastIndex func(
 		return true, err
 	case err != nil:
 		return false, nil
-	case !view.Leader.IsZero() && view.Leader != s.Dir.ID:
-		return true, fmt.Errorf("the node at %s belongs to another quorum, whose leader is the node of directory %s", t.Address, view.Leader)
 	case view.Index > lastIndex():
 		return true, fmt.Errorf("the node at %s has metadata up to index %d, and the metadata of this node ends at %d", t.Address, view.Index, lastIndex())
+	case !view.Leader.IsZero() && view.Leader != s.Dir.ID:
+		return true, fmt.Errorf("the node at %s %w, whose leader is the node of directory %s", t.Address, errOtherQuorum, view.Leader)
 	}
 	return true, nil
 }
@@ -184,10 +191,15 @@ func (s *ForkDetector) Watch(ctx context.Context, g Gossip, changed <-chan struc
 		case <-ctx.Done():
 			return nil
 		}
-		if s.Quorum.LeaderTerm() == 0 || !s.Quorum.IsSoleVoter() {
-			continue
+		err := s.checkMembers(ctx, g, checked)
+		// This node may have been elected a moment ago, and have removed a member that has not heard of either.
+		if errors.Is(err, errOtherQuorum) {
+			if !backoff.Sleep(ctx, formerLeaderTime) {
+				return nil
+			}
+			err = s.checkMembers(ctx, g, checked)
 		}
-		if err := s.checkMembers(ctx, g, checked); err != nil {
+		if err != nil {
 			return s.forkError(err)
 		}
 	}
@@ -196,6 +208,9 @@ func (s *ForkDetector) Watch(ctx context.Context, g Gossip, changed <-chan struc
 // checkMembers checks the members that have not responded to a check yet, and looks for copies of
 // this directory. It returns an error if this node must stop.
 func (s *ForkDetector) checkMembers(ctx context.Context, g Gossip, checked map[uint64]bool) error {
+	if s.Quorum.LeaderTerm() == 0 || !s.Quorum.IsSoleVoter() {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	for _, m := range g.Members() {
