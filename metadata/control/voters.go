@@ -34,6 +34,7 @@ type QuorumView struct {
 	Target       int        // number of voters if there are enough brokers: 1, 3 or 5
 	Self         wire.UUID  // directory of the raft leader
 	LastIndex    wire.Index // the last index in the raft leader's log
+	StagedAt     wire.Index // the log has the staging of every member at or before this index
 	Members      []QuorumMember
 	Nodes        []QuorumNode                    // every registered broker
 	Conditions   map[wire.BrokerID]condition.Set // see [AllConditions]
@@ -256,10 +257,22 @@ func (q *quorumState) votersPerRack() map[string]int {
 	return out
 }
 
-// mayPromote reports whether a staged member can get its vote. It must have caught up with the log,
-// and its broker must not be cordoned, since a cordoned broker is usually about to be removed.
+// mayPromote reports whether a staged member can get its vote. It must have caught up with the log and know
+// all members. Its broker must not be cordoned, since a cordoned broker is usually about to be removed.
 func (q *quorumState) mayPromote(s QuorumMember) bool {
-	return q.caughtUp(s) && !q.isBarred(q.brokerOf(s))
+	return q.caughtUp(s) && q.knowsAllMembers(s) && !q.isBarred(q.brokerOf(s))
+}
+
+// knowsAllMembers reports whether a member has confirmed the last staging. A voter refuses a candidate that it
+// does not know, so without the leader the two might never elect one.
+func (q *quorumState) knowsAllMembers(s QuorumMember) bool {
+	return s.Directory == q.Self || q.MatchIndex[s.Directory] >= q.StagedAt
+}
+
+// awaitsVoter reports whether promotions wait until a live voter knows all members. They do not while the
+// number of voters is even, since one more then lets the quorum survive one more failure.
+func (q *quorumState) awaitsVoter() bool {
+	return len(q.voters)%2 == 1 && slices.ContainsFunc(q.voters, func(s QuorumMember) bool { return q.alive(s) && !q.knowsAllMembers(s) })
 }
 
 // isBarred reports whether a broker is to get no vote. For one that is down, the callers go by how
@@ -309,7 +322,7 @@ func (q *quorumState) stageSuccessor() *QuorumStep {
 // there is one voter, it waits until it can promote two members, one after the other.
 func (q *quorumState) promoteStaged() *QuorumStep {
 	missing := q.wantedVoters() - len(q.voters)
-	if missing <= 0 {
+	if missing <= 0 || q.awaitsVoter() {
 		return nil
 	}
 	ready := slices.DeleteFunc(slices.Clone(q.staged), func(s QuorumMember) bool { return !q.mayPromote(s) })
@@ -338,7 +351,7 @@ func (q *quorumState) bestMember(members []QuorumMember) *QuorumMember {
 // these two. promoteForRack waits until all voters are live, since the larger quorum needs a larger
 // majority.
 func (q *quorumState) promoteForRack() *QuorumStep {
-	if len(q.voters) != q.wantedVoters() || q.liveVoters() < len(q.voters) || !q.sharesRack() {
+	if len(q.voters) != q.wantedVoters() || q.liveVoters() < len(q.voters) || !q.sharesRack() || q.awaitsVoter() {
 		return nil
 	}
 	racks := q.votersPerRack()

@@ -196,6 +196,40 @@ func TestQuorumGrowsFromOneToThree(t *testing.T) {
 	}
 }
 
+func TestAPromotionWaitsUntilTheMembersKnowEachOther(t *testing.T) {
+	for name, c := range map[string]struct {
+		target, voters, staged int
+		racks                  string // a letter for each broker
+		lagging, dead          byte   // 0: no broker
+		wantsPromotion         bool
+	}{
+		"one to three":                     {target: 3, voters: 1, staged: 2, wantsPromotion: true},
+		"one to three, and the first lags": {target: 3, voters: 1, staged: 2, lagging: 2},
+		"one to three, and the last lags":  {target: 3, voters: 1, staged: 2, lagging: 3},
+		"three to five, and a voter lags":  {target: 5, voters: 3, staged: 2, lagging: 2},
+		"three to five, and one is dead":   {target: 5, voters: 3, staged: 2, lagging: 2, dead: 2, wantsPromotion: true},
+		"four to five, and a voter lags":   {target: 5, voters: 4, staged: 1, lagging: 2, wantsPromotion: true},
+		"a new rack":                       {target: 3, voters: 3, staged: 1, racks: "abbc", wantsPromotion: true},
+		"a new rack, and a voter lags":     {target: 3, voters: 3, staged: 1, racks: "abbc", lagging: 2},
+	} {
+		view := QuorumView{Target: c.target, Self: wire.UUID{1}, LastIndex: 50, StagedAt: 49, MatchIndex: map[wire.UUID]wire.Index{}}
+		for i := range c.voters + c.staged {
+			id := byte(i + 1)
+			n := QuorumNode{Broker: wire.BrokerID(id), Directory: wire.UUID{id}, Rack: string(cmp.Or(c.racks, "aaaaa")[i]), Address: "h:1", AliveFor: time.Hour, LastIndex: 48}
+			if id == c.dead {
+				n.AliveFor, n.DeadFor = 0, time.Second
+			}
+			if id != c.lagging && n.Directory != view.Self {
+				view.MatchIndex[n.Directory] = view.StagedAt
+			}
+			view.Nodes, view.Members = append(view.Nodes, n), append(view.Members, QuorumMember{n.Directory, n.Address, i < c.voters})
+		}
+		if step := NextQuorumStep(view); (step != nil) != c.wantsPromotion || step != nil && step.Kind != PromoteVoter {
+			t.Errorf("%s: got step %s; want a promotion: %t, and no other step", name, stepText(step), c.wantsPromotion)
+		}
+	}
+}
+
 // A voter that is down for a moment keeps its vote. A voter that is dead for longer loses it only
 // when another broker has the log and can replace it.
 func TestADeadVoterIsReplacedInOrder(t *testing.T) {

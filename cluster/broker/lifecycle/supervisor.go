@@ -211,6 +211,7 @@ func (l *Supervisor) callFenced(ctx context.Context) {
 
 // maintainQuorum changes the members of the quorum whenever a change is due, until ctx ends.
 func (l *Supervisor) maintainQuorum(ctx context.Context) {
+	stagedAt := l.opts.Quorum.LastIndex() // the last controller may have staged a member at its very end
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -220,7 +221,9 @@ func (l *Supervisor) maintainQuorum(ctx context.Context) {
 		case <-l.wakeQuorum:
 		case <-tick.C:
 		}
-		l.takeQuorumStep(ctx)
+		if l.takeQuorumStep(ctx, stagedAt) {
+			stagedAt = l.opts.Quorum.LastIndex()
+		}
 	}
 }
 

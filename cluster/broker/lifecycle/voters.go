@@ -39,15 +39,19 @@ func (l *Supervisor) quorumView() (control.QuorumView, quorum.Status, bool) {
 	return view, status, true
 }
 
-// takeQuorumStep makes the next change of the quorum's members, if one is due.
-func (l *Supervisor) takeQuorumStep(ctx context.Context) {
+// takeQuorumStep makes the next change of the quorum's members, if one is due. It reports whether it
+// has tried to stage a member, which can take effect even after an error.
+func (l *Supervisor) takeQuorumStep(ctx context.Context, stagedAt wire.Index) (stages bool) {
 	view, status, leads := l.quorumView()
 	if !leads {
-		return
+		return false
 	}
-	if step := control.NextQuorumStep(view); step != nil && l.applyQuorumStep(ctx, step, status.Members) == nil {
+	view.StagedAt = stagedAt
+	step := control.NextQuorumStep(view)
+	if step != nil && l.applyQuorumStep(ctx, step, status.Members) == nil {
 		l.wakeLoops() // the next step may be due now
 	}
+	return step != nil && step.Kind == control.StageVoter
 }
 
 // applyQuorumStep makes a change of the quorum's members. The parameter members has all members
