@@ -14,6 +14,7 @@
 //
 //   - Connections are refused or dropped in one direction while the process lives, and names are stale.
 //   - With "late messages", single requests and responses of raft overtake each other. No term may have two winners.
+//   - A node is cut off while the voters change, and the controller is lost as it returns. The others must elect one.
 //   - The metadata reaches one broker late, and a node may start without its coordinators' store.
 //   - With "successor", a leader is killed just after an acknowledgement, and the next one before it answers a fetch.
 //   - A supervisor stops or wipes one node after the other whenever the probes allow it. That must

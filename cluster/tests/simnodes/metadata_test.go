@@ -2,6 +2,7 @@ package simnodes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -68,6 +69,8 @@ type simulation struct {
 	hasRaftFiles bool
 	// flipsMetadata is set for runs with the fault "flipped bit". Their nodes have raft's files, and take snapshots often.
 	flipsMetadata bool
+	// wantedVoters is what the run has made of cluster.voters; 0: the default.
+	wantedVoters int
 
 	mu          sync.Mutex                   // no other lock is taken under it
 	log         bytes.Buffer                 // the logs of all nodes
@@ -243,7 +246,7 @@ func (s *simulation) awaitNoProblem(atMost time.Duration, what string, problem f
 	return false
 }
 
-// quorumProblem says why the quorum has not the right voters; "": it has. There should be three
+// quorumProblem says why the quorum has not the right voters; "": it has. By default, there should be three
 // voters. A cluster of one or two nodes should have only one.
 func (s *simulation) quorumProblem() string {
 	for _, x := range s.nodes {
@@ -273,7 +276,7 @@ func (s *simulation) quorumProblem() string {
 			}
 			votes++
 		}
-		if want := min(3, len(s.nodes)-1+len(s.nodes)%2); votes != want {
+		if want := min(cmp.Or(s.wantedVoters, 3), len(s.nodes)-1+len(s.nodes)%2); votes != want {
 			return fmt.Sprintf("%d nodes vote, want %d", votes, want)
 		}
 		return ""
@@ -599,6 +602,7 @@ var simFamilies = []simFamily{
 	{"a long partition", 5, (*simulation).longDisconnection, 1},
 	{bitsFlip, 5, func(s *simulation) { s.causeFaults(120*time.Second, "flipped bit") }, 10},
 	{"messages overtake each other", 3, (*simulation).electWithLateMessages, 10},
+	{"the voters change", 5, (*simulation).loseControllersAfterVoterChanges, 3},
 }
 
 // electWithLateMessages makes the followers depose their leader again and again, while half of raft's messages are late.
