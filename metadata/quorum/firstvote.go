@@ -94,6 +94,9 @@ func (q *Quorum) hasObjection(r *raft.RequestPreVoteRequest) bool {
 
 // RequestPreVote implements raft.WithPreVote. A candidate votes for itself, so it is checked too.
 func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
+	if t.hasLostVote() {
+		return errHasNoVote
+	}
 	isAllowed := make(chan bool, 1)
 	go func() { isAllowed <- !t.firstVote.applies(r) || t.firstVote.allows(r) }() // the target checks meanwhile
 	err := t.NetworkTransport.RequestPreVote(id, target, r, response)

@@ -1,9 +1,12 @@
 package quorum
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // raft refuses a candidate that has no vote in the receiver's own configuration. But a voter may have missed
@@ -15,6 +18,19 @@ import (
 //   - The receiver does not even know the candidate as staged. It may run from an older copy of its disk, and then
 //     does not know which voters to ask for an objection (firstvote.go).
 //   - The election has no pre-vote, which raft marks as a leadership transfer. A demoted voter could win it, and lead without a vote.
+//     If that election fails, raft goes on with pre-votes, which a demoted voter therefore does not send.
+
+var errHasNoVote = errors.New("this node has no vote, and so does not stand for election")
+
+// hasLostVote reports whether this node's own configuration gives it no vote.
+func (t *transport) hasLostVote() bool {
+	q := t.firstVote.quorum.Load()
+	if q == nil {
+		return false
+	}
+	_, votes := q.rankAfter(wire.UUID{})
+	return !votes
+}
 
 // vouchForCandidate gives a request for a vote the id of a voter, if its sender is a member without a vote.
 // raft only looks this id up in its configuration. It records a vote under the sender's address.

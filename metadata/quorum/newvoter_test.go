@@ -51,3 +51,28 @@ func TestADemotedVoterGetsNoVoteWithoutAPreVote(t *testing.T) {
 		}
 	})
 }
+
+// The election after the late TimeoutNow request fails, since no node reaches another. raft then repeats it with pre-votes.
+func TestADemotedVoterWinsNoRepeatedElection(t *testing.T) {
+	for round := range 24 {
+		synctest.Test(t, func(t *testing.T) {
+			n, all := startThreeVoters(t)
+			leader, demoted, added := all[0], all[2], openNode(t, n, 4)
+			changeMember(t, all, added, Stage, Promote)
+			changeMember(t, all, demoted, Demote)
+			<-time.After(time.Second)
+			must(t, leader.trans.sendTimeoutNow(demoted.trans.self, demoted.trans.LocalAddr()))
+			all = append(all, added)
+			for _, v := range all {
+				n.setIsolated(v.addr, true)
+			}
+			<-time.After(2*time.Second + time.Duration(round)*70*time.Millisecond)
+			for _, v := range all {
+				n.setIsolated(v.addr, false)
+			}
+			if waitForLeader(t, all) == demoted {
+				t.Error("the demoted voter leads")
+			}
+		})
+	}
+}
