@@ -37,6 +37,21 @@ func checkNotStale(dir string) error {
 	return nil
 }
 
+// IsStale reports whether another voter has shown this node to run from a stale snapshot.
+func (q *Quorum) IsStale() bool { return q.isStale.Load() }
+
+// HasGotVotes reports whether another voter has voted for this process. None does for a stale sole voter, which asks nobody.
+func (q *Quorum) HasGotVotes() bool { return q.trans.hasGotVotes.Load() }
+
+// RequestVote implements raft.Transport.
+func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
+	err := t.NetworkTransport.RequestVote(id, target, r, response)
+	if err == nil && response.Granted {
+		t.hasGotVotes.Store(true)
+	}
+	return err
+}
+
 // admits reports whether raft may get a request. If not, it has responded.
 func (t *transport) admits(call raft.RPC) bool {
 	select {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -62,6 +63,7 @@ type transport struct {
 	forwarding sync.WaitGroup // waits for the goroutines of the methods whose names begin with forward
 
 	answeredHeartbeats chan raft.RPC // at most one, which raft has not got yet
+	hasGotVotes        atomic.Bool   // see [Quorum.HasGotVotes]
 }
 
 // poolSize is how many idle connections raft keeps to each member.

@@ -25,6 +25,8 @@ type fakeQuorum struct {
 	leads   bool   // this node is the controller
 	leader  Target // zero: the node is in touch with no leader
 	members []quorum.Member
+
+	hasGotVotes bool
 }
 
 func (q *fakeQuorum) LeaderTerm() wire.Term {
@@ -45,6 +47,7 @@ func (q *fakeQuorum) Status() (quorum.Status, error) {
 }
 
 func (q *fakeQuorum) IsSoleVoter() bool                     { return true }
+func (q *fakeQuorum) HasGotVotes() bool                     { return q.hasGotVotes }
 func (q *fakeQuorum) IndexAtOpen() wire.Index               { return 0 }
 func (q *fakeQuorum) LastIndex() wire.Index                 { return 0 }
 func (q *fakeQuorum) WaitUntilLeader(context.Context) error { return nil }

@@ -33,6 +33,7 @@ type ForkDetector struct {
 // VoterQuorum is what a [ForkDetector] needs of this node's [quorum.Quorum].
 type VoterQuorum interface {
 	IsSoleVoter() bool       // this node is the only voter
+	HasGotVotes() bool       // another voter has voted for this process
 	IndexAtOpen() wire.Index // where the raft log ended when it was opened
 	LastIndex() wire.Index   // where it ends now
 	LeaderTerm() wire.Term
@@ -193,7 +194,7 @@ func (s *ForkDetector) Watch(ctx context.Context, g Gossip, changed <-chan struc
 		}
 		err := s.checkMembers(ctx, g, checked)
 		// This node may have been elected a moment ago, and have removed a member that has not heard of either.
-		if errors.Is(err, errOtherQuorum) {
+		if errors.Is(err, errOtherQuorum) && s.Quorum.HasGotVotes() {
 			if !backoff.Sleep(ctx, formerLeaderTime) {
 				return nil
 			}

@@ -3,7 +3,6 @@ package calls
 import (
 	"context"
 	"errors"
-	"fmt"
 	"testing"
 
 	"github.com/kraftgo/kraftgo/cluster/peers/gossip"
@@ -27,14 +26,18 @@ func (g *roundsOfGossip) OtherIncarnations() []gossip.Member {
 }
 
 // A member that was removed just after an election names the former leader for a moment.
-func TestASoleVoterStopsOnlyForAnotherLeaderThatLasts(t *testing.T) {
-	for _, lasts := range []bool{false, true} {
-		t.Run(fmt.Sprint("lasts=", lasts), func(t *testing.T) {
+func TestAnElectedSoleVoterStopsOnlyForAnotherLeaderThatLasts(t *testing.T) {
+	for name, c := range map[string]struct{ isElected, lasts, wantsStop bool }{
+		"a former leader":       {isElected: true},
+		"a leader that lasts":   {isElected: true, lasts: true, wantsStop: true},
+		"it has elected itself": {wantsStop: true},
+	} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			voter, first, later := newTestNode(t, 1), newTestNode(t, 2), newTestNode(t, 2)
-			voter.quorum.leads = true
+			voter.quorum.leads, voter.quorum.hasGotVotes = true, c.isElected
 			first.quorum.leader = Target{Directory: wire.UUID{3}}
-			if lasts {
+			if c.lasts {
 				later = first
 			}
 			ctx, cancel := context.WithCancel(t.Context())
@@ -46,8 +49,8 @@ func TestASoleVoterStopsOnlyForAnotherLeaderThatLasts(t *testing.T) {
 			changed := make(chan struct{}, 1)
 			changed <- struct{}{}
 			err := voter.forkDetector().Watch(ctx, g, changed)
-			if (err != nil) != lasts || errors.Is(err, errOtherQuorum) != lasts || len(g.rounds) > 0 {
-				t.Errorf("got error %v with %d checks left, want two checks, and an error only if the other leader lasts", err, len(g.rounds))
+			if (err != nil) != c.wantsStop || errors.Is(err, errOtherQuorum) != c.wantsStop || (len(g.rounds) == 0) != c.isElected {
+				t.Errorf("got error %v with %d checks left, want %+v, and a second check only after an election", err, len(g.rounds), c)
 			}
 		})
 	}
