@@ -41,7 +41,7 @@ func (n *Node) register() error {
 	}
 	client := n.connections.client
 	agent := lifecycle.StartAgent(lifecycle.AgentOptions{
-		Cluster: n.dir.ClusterID(), Registration: r, Readmit: n.config.Readmit, Replace: n.config.Replace, ReplicaDamage: n.partitions.damage, Register: client.Register, Heartbeat: timekeeper{n}.heartbeat,
+		Cluster: n.dir.ClusterID(), Registration: r, Readmit: n.config.Readmit, Replace: n.config.Replace, ReplicaDamage: n.partitions.damage, Register: n.requestRegistration, Heartbeat: timekeeper{n}.heartbeat,
 		Applied: n.metadata.Published, State: n.stateHash, LogEnd: n.quorum.LastIndex, Log: n.log, OnGiveUp: n.onRefused, ReplaceIfCopied: n.config.ReplaceIfCopied,
 		HeartbeatInterval: n.settings.atStart.Membership.HeartbeatInterval, SessionTimeout: n.settings.atStart.Membership.SessionTimeout, UsesLeases: n.settings.atStart.Membership.UsesLeases,
 		Rejoin: n.config.Rejoin, PreferredID: preferred, SettleDifference: n.settleDifference,
@@ -215,4 +215,13 @@ func awaitUnfencing(ctx context.Context, agent *lifecycle.Agent, local *feed.Loc
 		return err
 	}
 	return local.WaitPublished(ctx, index)
+}
+
+// requestRegistration registers the broker, unless its directory has turned out to be stale. Such a node finds the
+// real controller while it stops. Its registration there would lock out the node with the real directory.
+func (n *Node) requestRegistration(ctx context.Context, r lifecycle.RegisterRequest) (lifecycle.RegisterResponse, error) {
+	if n.quorum.IsStale() {
+		return lifecycle.RegisterResponse{}, errors.New("a node with a stale directory does not register")
+	}
+	return n.connections.client.Register(ctx, r)
 }
