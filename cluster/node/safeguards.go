@@ -1,14 +1,17 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/kraftgo/kraftgo/cluster/remote/backup"
 	"github.com/kraftgo/kraftgo/metadata"
 	"github.com/kraftgo/kraftgo/metadata/control"
 	"github.com/kraftgo/kraftgo/storage/base/backoff"
+	"github.com/kraftgo/kraftgo/wire"
 )
 
 // These pace a new node while it waits for the controller's metadata.
@@ -16,6 +19,7 @@ const (
 	catchUpBackoff     = 20 * time.Millisecond
 	catchUpMaxBackoff  = 500 * time.Millisecond
 	catchUpLogInterval = 3 * time.Second
+	catchUpPatience    = 3 * time.Second // until the controller is asked again
 )
 
 // checkSafeguards returns an error if this node is new to its cluster, and would weaken it. It is called before the
@@ -67,10 +71,7 @@ func (n *Node) findWeakness(m *metadata.Image, isUrgent bool) error {
 func (n *Node) awaitSafeguards() (*metadata.Image, error) {
 	logged := time.Now()
 	for delay := catchUpBackoff; ; delay = backoff.Next(delay, catchUpBackoff, catchUpMaxBackoff) {
-		index, err := n.connections.client.ControllerIndex(n.run.ctx)
-		if err == nil {
-			err = n.metadata.WaitPublished(n.run.ctx, index)
-		}
+		err := catchUp(n.run.ctx, n.connections.client.ControllerIndex, n.metadata.WaitPublished)
 		if m := n.metadata.Image(); err == nil && !awaitsFirstReport(m) {
 			return m, nil
 		}
@@ -87,4 +88,22 @@ func (n *Node) awaitSafeguards() (*metadata.Image, error) {
 // awaitsFirstReport reports whether the first node of a cluster is still starting. A broker reports before it is unfenced.
 func awaitsFirstReport(m *metadata.Image) bool {
 	return m.Level() == 0 || m.IsOpen(metadata.GateSafeguards) && len(m.Unfenced()) == 0 && len(control.ReportedSafeguards(m)) == 0
+}
+
+// catchUp waits for the controller's index. It asks again meanwhile, since a stale copy of the only voter may have
+// named an index that the cluster does not reach. The lowest answer counts, so that a busy cluster does not outrun the wait.
+func catchUp(ctx context.Context, ask func(context.Context) (wire.Index, error), await func(context.Context, wire.Index) error) error {
+	for wanted := wire.Index(math.MaxInt64); ; {
+		index, err := ask(ctx)
+		if err != nil {
+			return err
+		}
+		wanted = min(wanted, index)
+		bounded, cancel := context.WithTimeout(ctx, catchUpPatience)
+		err = await(bounded, wanted)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
+			return err
+		}
+	}
 }
